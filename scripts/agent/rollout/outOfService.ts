@@ -28,10 +28,15 @@ export interface OutOfServiceSteps<T> {
 /**
  * Drains the member, checks again, hands leadership over and stops it. Unless the machine shuts
  * down, the member returns to the load balancer, also after a failure.
+ *
+ * A command normally ends at its first log line after its SSH connection has closed. Here that would
+ * leave the member drained and half updated, so errors of stderr are ignored until the end.
  */
 export async function takeOutOfService<T extends { readonly kind: string }>(
   steps: OutOfServiceSteps<T>,
 ): Promise<T | UpdateBlocked> {
+  const ignoreError = (): void => undefined;
+  process.stderr.on("error", ignoreError);
   let outcome: T | undefined;
   try {
     if (steps.isDrained !== true) await leaveLoadBalancer(steps);
@@ -45,5 +50,6 @@ export async function takeOutOfService<T extends { readonly kind: string }>(
     return outcome;
   } finally {
     if (outcome?.kind !== "leaves") await rejoinLoadBalancer();
+    process.stderr.off("error", ignoreError);
   }
 }

@@ -7,6 +7,7 @@ import assert from "node:assert/strict";
 import { existsSync, mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, it, type TestContext } from "node:test";
+import { execa } from "execa";
 import { loadAgentAtRoot } from "../../support/agent/agentLibrary.ts";
 import { BootedAgent } from "../../support/agent/bootedAgent.ts";
 import { UpkeepCluster } from "../../support/agent/upkeepCluster.ts";
@@ -115,7 +116,7 @@ describe("the end of a machine", { timeout: scaleDeadline(600_000) }, () => {
     const at = (path: string): string => join(cluster.root(leader), path);
     const approved = readFileSync(at("etc/etcd-cluster/approved"), "utf8");
     writeFileSync(at("etc/etcd-cluster/applied"), approved);
-    const systemctl = `#!/bin/sh\necho "$*" >> "$0.calls"\n[ "$1" != show ] || echo ActiveState=active\n`;
+    const systemctl = `#!/bin/sh\necho "$*" >> "$0.calls"\n[ "$1" != show ] || printf "ActiveState=active\\nMainPID=${cluster.pidOf(leader)}\\n"\n`;
     writeFileSync(at("systemctl"), systemctl, { mode: 0o755 });
     writeFileSync(at("systemctl.calls"), "");
     const PATH = `${at("")}:${process.env["PATH"] ?? ""}`;
@@ -176,6 +177,24 @@ describe("the end of a machine", { timeout: scaleDeadline(600_000) }, () => {
     ]);
     calledOff(outcome);
     assert.match(calls(), /^stop etcd-leaving.service\n$/m, "it is a target again");
+  });
+
+  it("goes on with the leader's restart after its SSH connection has closed", async (t) => {
+    const { machine, calls } = await beforeChange(t);
+    const restart = execa(process.execPath, [cluster.agentProgram, "restart"], { reject: false });
+    await eventually(() => {
+      assert.match(calls(), /^restart etcd-leaving/m);
+    });
+    restart.stdout.destroy();
+    restart.stderr.destroy();
+    await restart;
+    assert.deepEqual(calls().match(/^(restart|stop) .*/gm), [
+      "restart etcd-leaving.service",
+      "restart etcd.service",
+      "stop etcd-leaving.service",
+    ]);
+    assert.notEqual(await cluster.leader(), machine.member);
+    assert.equal(await cluster.etcdctl(machine.member, "get", "--prefix", "etcd-cluster/turn"), "");
   });
 
   it("is refused if an artifact has expired, although this machine has a copy", async (t) => {

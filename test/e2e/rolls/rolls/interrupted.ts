@@ -35,6 +35,8 @@ export function interruptedRolls(): void {
     name: "killed",
     what: "`pulumi up` is killed in the middle of m1's turn; machines of m3, which had none, and of m1 die; the next `up` finishes",
     given: towards(old),
+    // A leader logs its hand-over in the middle of its turn, when nobody reads the log any more.
+    prepare: ({ stack }) => stack.leadBy("m1"),
     act: async (stage) => {
       const { stack, note } = stage;
       const up = stack.start();
@@ -54,7 +56,7 @@ export function interruptedRolls(): void {
       note("recovered", (await stack.recover()).trim().split("\n").at(-1) ?? "");
       await stack.apply();
     },
-    // Two for the roll, and one for each of the machines, which may lead when they die.
-    leaderChanges: 4,
+    // One to m1, two for the roll, and one for each of the machines, which may lead when they die.
+    leaderChanges: 5,
   });
 }
