@@ -3,12 +3,14 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { errorMessage } from "../../../components/contract/util/errorMessage.ts";
-import { parsePastRun, findReasonToSkipCleanup } from "../pastRuns.ts";
+import { ownerTagKeys } from "../../../components/contract/names/tags.ts";
+import { parsePastRun, findReasonToSkipCleanup, type PastAcceptanceRun } from "../pastRuns.ts";
 import { parseRunName } from "../settings.ts";
 import { getCallerIdentity } from "./accountFacts.ts";
 import { getProcessStartTime, getHostIdentity } from "./process.ts";
 import { AcceptanceRun, type AcceptanceRunOptions } from "./run.ts";
-import { getPulumiProgramFolder } from "../../cli/stack/pulumi.ts";
+import { getPulumiProgramFolder, runPulumi } from "../../cli/stack/pulumi.ts";
+import { quoteShellWords } from "../../cli/terminal/shellWords.ts";
 
 /**
  * Removes the resources of killed runs, and prints why other runs are skipped. Returns whether no
@@ -25,14 +27,13 @@ export async function cleanUpKilledRuns(
     const cluster = parseRunName(file);
     if (cluster === undefined) continue;
     try {
-      const past = parsePastRun(
-        cluster,
-        readFileSync(join(getPulumiProgramFolder(), file), "utf8"),
-      );
+      const stackFile = join(getPulumiProgramFolder(), file);
+      const past = parsePastRun(cluster, readFileSync(stackFile, "utf8"));
       const { account } = await getCallerIdentity(past.region);
       const here = { account, host: getHostIdentity(), startOf: getProcessStartTime };
       const reason = findReasonToSkipCleanup(past, here, named.includes(cluster));
       if (reason !== undefined) throw new Error(reason);
+      if (!past.isEmpty) await checkStateOpens(past, stackFile);
       options.printLine(`the run ${cluster} was killed; what it left in ${past.region} is removed`);
       const run = new AcceptanceRun({ ...options, ...past });
       if (past.isEmpty) await run.drop();
@@ -43,4 +44,30 @@ export async function cleanUpKilledRuns(
     }
   }
   return all;
+}
+
+/**
+ * Throws if Pulumi cannot open a killed run's state, as in a shell with another backend or
+ * passphrase. The clean-up would retry `pulumi destroy` for ten minutes, and then fail.
+ */
+async function checkStateOpens(
+  { cluster, region }: PastAcceptanceRun,
+  stackFile: string,
+): Promise<void> {
+  process.env["PULUMI_STACK"] = cluster;
+  try {
+    // Unlike `stack export`, `stack history` checks the passphrase of a state without secrets too.
+    await runPulumi("stack", "history", "--show-secrets", "--page-size", "1");
+  } catch (error) {
+    const lines = [
+      "Pulumi cannot open its state, and its resources may still cost money.",
+      errorMessage(error),
+      "Use the run's backend (pulumi login) and passphrase, then run etcd-cluster accept --clean.",
+      "If the state or the passphrase is lost, clean up by hand:",
+      `  1. Delete the resources with the tag ${ownerTagKeys.cluster}=${cluster} in ${region}, Auto Scaling groups first. Leave the volumes, bucket and key to the next step.`,
+      `  2. etcd-cluster purge ${cluster} --region ${region} --confirm ${cluster}`,
+      `  3. ${quoteShellWords(["rm", stackFile])}`,
+    ];
+    throw new Error(lines.join("\n"), { cause: error });
+  }
 }

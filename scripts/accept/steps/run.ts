@@ -25,14 +25,14 @@ export interface AcceptanceRunOptions {
   readonly region: string;
   readonly account: string;
   readonly log: string;
-  readonly interruption: InterruptHandler;
+  readonly interruption: Pick<InterruptHandler, "runSignal" | "cleanupSignal">;
   readonly printLine: (line: string) => void;
 }
 
 /** One run: its stack, its steps, and its clean-up. */
 export class AcceptanceRun {
   readonly results = new AcceptanceResultRecorder();
-  readonly #interruption: InterruptHandler;
+  readonly #interruption: AcceptanceRunOptions["interruption"];
   readonly #context: AcceptanceStepContext;
   readonly #elapsed = startStopwatch();
   readonly #writes = new AcknowledgedWriteTracker();
