@@ -5,12 +5,12 @@ import { join } from "node:path";
 import { errorMessage } from "../../../components/contract/util/errorMessage.ts";
 import { ownerTagKeys } from "../../../components/contract/names/tags.ts";
 import { parsePastRun, findReasonToSkipCleanup, type PastAcceptanceRun } from "../pastRuns.ts";
-import { parseRunName } from "../settings.ts";
+import { getStackFileName, parseRunName } from "../settings.ts";
 import { getCallerIdentity } from "./accountFacts.ts";
 import { getProcessStartTime, getHostIdentity } from "./process.ts";
 import { AcceptanceRun, type AcceptanceRunOptions } from "./run.ts";
-import { getPulumiProgramFolder, runPulumi } from "../../cli/stack/pulumi.ts";
-import { quoteShellWords } from "../../cli/terminal/shellWords.ts";
+import { exportPulumiState } from "../../cli/stack/deployment.ts";
+import { getPulumiProgramFolder } from "../../cli/stack/pulumi.ts";
 
 /**
  * Removes the resources of killed runs, and prints why other runs are skipped. Returns whether no
@@ -27,13 +27,15 @@ export async function cleanUpKilledRuns(
     const cluster = parseRunName(file);
     if (cluster === undefined) continue;
     try {
-      const stackFile = join(getPulumiProgramFolder(), file);
-      const past = parsePastRun(cluster, readFileSync(stackFile, "utf8"));
+      const past = parsePastRun(
+        cluster,
+        readFileSync(join(getPulumiProgramFolder(), file), "utf8"),
+      );
       const { account } = await getCallerIdentity(past.region);
       const here = { account, host: getHostIdentity(), startOf: getProcessStartTime };
       const reason = findReasonToSkipCleanup(past, here, named.includes(cluster));
       if (reason !== undefined) throw new Error(reason);
-      if (!past.isEmpty) await checkStateOpens(past, stackFile);
+      if (!past.isEmpty) await checkStateOpens(past);
       options.printLine(`the run ${cluster} was killed; what it left in ${past.region} is removed`);
       const run = new AcceptanceRun({ ...options, ...past });
       if (past.isEmpty) await run.drop();
@@ -50,23 +52,21 @@ export async function cleanUpKilledRuns(
  * Throws if Pulumi cannot open a killed run's state, as in a shell with another backend or
  * passphrase. The clean-up would retry `pulumi destroy` for ten minutes, and then fail.
  */
-async function checkStateOpens(
-  { cluster, region }: PastAcceptanceRun,
-  stackFile: string,
-): Promise<void> {
+async function checkStateOpens({ cluster, region }: PastAcceptanceRun): Promise<void> {
   process.env["PULUMI_STACK"] = cluster;
   try {
-    // Unlike `stack export`, `stack history` checks the passphrase of a state without secrets too.
-    await runPulumi("stack", "history", "--show-secrets", "--page-size", "1");
+    // Pulumi checks the passphrase only when it decrypts the state's secrets.
+    await exportPulumiState({ secrets: true });
   } catch (error) {
     const lines = [
       "Pulumi cannot open its state, and its resources may still cost money.",
       errorMessage(error),
       "Use the run's backend (pulumi login) and passphrase, then run etcd-cluster accept --clean.",
       "If the state or the passphrase is lost, clean up by hand:",
-      `  1. Delete the resources with the tag ${ownerTagKeys.cluster}=${cluster} in ${region}, Auto Scaling groups first. Leave the volumes, bucket and key to the next step.`,
-      `  2. etcd-cluster purge ${cluster} --region ${region} --confirm ${cluster}`,
-      `  3. ${quoteShellWords(["rm", stackFile])}`,
+      `  1. In ${region}, IAM and Route 53, delete what has the tag ${ownerTagKeys.cluster}=${cluster}, Auto Scaling groups first. Leave the volumes, bucket and key to step 3.`,
+      `  2. Delete the CloudWatch dashboard and alarms that have ${cluster} in their name.`,
+      `  3. Run etcd-cluster purge ${cluster} --region ${region} --confirm ${cluster}`,
+      `  4. In ${getPulumiProgramFolder()}, run pulumi stack rm --force ${cluster} if the stack exists, or else delete ${getStackFileName(cluster)}.`,
     ];
     throw new Error(lines.join("\n"), { cause: error });
   }

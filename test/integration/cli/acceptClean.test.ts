@@ -2,13 +2,15 @@
 
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, globSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { after, test } from "node:test";
+import { specialSecretSig, specialSigKey } from "@pulumi/pulumi/runtime/rpc.js";
+import { execa } from "execa";
 import { ensurePulumiCli } from "../../../lab/toolchain/engine.ts";
 import { buildInitialStackConfig } from "../../../scripts/accept/settings.ts";
 import { cleanUpKilledRuns } from "../../../scripts/accept/steps/pastRuns.ts";
@@ -58,6 +60,18 @@ await new AcceptanceStack(cluster, region, log, new AbortController().signal).cr
   buildInitialStackConfig({ cluster, region, account, owner, zones: [], adminCidrs: [] }),
 );
 
+// A run's state holds secrets as soon as it has a private key.
+const pulumi = execa({ cwd: folder, env: { PULUMI_STACK: cluster } });
+await pulumi`pulumi refresh --yes`;
+const state = JSON.parse((await pulumi`pulumi stack export`).stdout) as { deployment: object };
+const root = {
+  urn: `urn:pulumi:${cluster}::etcd-cluster::pulumi:pulumi:Stack::etcd-cluster-${cluster}`,
+  type: "pulumi:pulumi:Stack",
+  outputs: { key: { [specialSigKey]: specialSecretSig, plaintext: '"a private key"' } },
+};
+const deployment = { ...state.deployment, resources: [root] };
+await pulumi({ input: JSON.stringify({ ...state, deployment }) })`pulumi stack import`;
+
 /** Runs the clean-up in a shell that differs from the run's, and aborts it before the destroy. */
 async function cleanUpIn(shell: Record<string, string>) {
   Object.assign(process.env, runShell, shell);
@@ -80,15 +94,18 @@ for (const [name, shell, pulumiError] of otherShells) {
     const { isClean, output } = await cleanUpIn(shell);
     assert.match(output, /^the run accept-00000001 is left alone: Pulumi cannot open its state/);
     assert.match(output, pulumiError);
-    assert.match(output, /tag etcd-cluster:cluster=accept-00000001 in eu-west-1/);
-    assert.ok(output.includes(`rm ${stackFile}`), output);
+    assert.match(output, /In eu-west-1, .* the tag etcd-cluster:cluster=accept-00000001,/);
+    assert.match(output, /or else delete Pulumi\.accept-00000001\.yaml\.$/);
     assert.deepEqual(awsCalls, ["GetCallerIdentity"]);
     assert.equal(isClean, false);
     assert.ok(existsSync(stackFile));
   });
 }
 
-test("with its stack and passphrase, the clean-up of a killed run begins", async () => {
+test("with its stack and passphrase, the clean-up begins, even if the history is damaged", async () => {
+  const history = globSync(join(folder, "state/.pulumi/history/*/*/*.history.json"));
+  assert.equal(history.length, 1);
+  for (const file of history) writeFileSync(file, "");
   const { output } = await cleanUpIn({});
   assert.match(output, /^the run accept-00000001 was killed; .*\n== `pulumi destroy`/);
 });
