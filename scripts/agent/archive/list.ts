@@ -10,6 +10,7 @@ import {
   bucketKeys,
   thinnedBackupTag,
 } from "../../../components/contract/names/storage.ts";
+import { mapInBatches } from "../../../components/contract/util/batches.ts";
 import { retryWhileThrottled } from "../adapters/aws/throttling.ts";
 import { BadObjectError } from "../adapters/aws/objectStore.ts";
 import type { Bucket } from "../adapters/aws/s3.ts";
@@ -241,10 +242,7 @@ export async function tagArchiveForExpiry(
     .map(({ key }) => key)
     .filter((key) => (order(key) ?? 1) <= 0)
     .slice(0, maxExpiryTagsPerRun);
-  for (let at = 0; at < covered.length; at += expiryTagConcurrency) {
-    const some = covered.slice(at, at + expiryTagConcurrency);
-    await Promise.all(some.map((key) => bucket.tag(key, thinnedBackupTag)));
-  }
+  await mapInBatches(covered, expiryTagConcurrency, (key) => bucket.tag(key, thinnedBackupTag));
   const end = covered.at(-1);
   if (end !== undefined) {
     const key = marked + end.slice(bucketKeys.journal(member).length);

@@ -3,16 +3,12 @@
  * bucket's listing, because a viewer may read neither artifacts nor desired states.
  */
 
-import {
-  GetObjectCommand,
-  paginateListObjectsV2,
-  S3Client,
-  type _Object,
-} from "@aws-sdk/client-s3";
+import { GetObjectCommand, paginateListObjectsV2, type _Object } from "@aws-sdk/client-s3";
 import type { UnreadableObject } from "../../../components/contract/limits/launchBlockers.ts";
 import { bucketKeys, followWantedPointer } from "../../../components/contract/names/storage.ts";
 import { clusterDescriptionSchema } from "../../../components/contract/stored/clusterDescription.ts";
 import { parseUnsanitizedJson } from "../terminal/untrustedText.ts";
+import { createS3Client } from "./bucketClient.ts";
 import { getAwsClientConfig } from "./credentials.ts";
 
 /** An object in these classes has to be restored before it can be read. */
@@ -26,7 +22,7 @@ const namedArtifactsSchema = clusterDescriptionSchema.pick({ artifacts: true });
 
 /** Never throws: an object about which S3 says nothing counts as readable. */
 export class BootObjectCheck {
-  readonly #client = new S3Client(getAwsClientConfig("quick"));
+  readonly #client = createS3Client(getAwsClientConfig("quick"));
   readonly #bucket: string;
   readonly #limit: { readonly abortSignal: AbortSignal };
   readonly #listings = new Map<string, Promise<_Object[] | undefined>>();

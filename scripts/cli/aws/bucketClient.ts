@@ -1,9 +1,12 @@
-/** Creates an S3 client for a bucket that may be in any region of the partition. */
+/** Creates the commands' S3 clients. */
 
-import { S3, S3ServiceException } from "@aws-sdk/client-s3";
+import { S3, S3ServiceException, type S3ClientConfig } from "@aws-sdk/client-s3";
 import { nameFailedHead } from "../../../components/contract/util/unreadableObject.ts";
 import { getTargetCluster } from "../stack/target.ts";
 import { getAwsClientConfig } from "./credentials.ts";
+
+/** Returns a client for the cluster's region, unless `config` names another. */
+export const createS3Client = (config: S3ClientConfig = getAwsClientConfig()): S3 => new S3(config);
 
 /**
  * Returns a client for the bucket's region. The SDK's `followRegionRedirects` is no substitute: a
@@ -11,12 +14,11 @@ import { getAwsClientConfig } from "./credentials.ts";
  * opt-in region is involved, because S3 then answers 400 instead of 301.
  */
 export async function createBucketClient(bucket: string): Promise<S3> {
-  const config = getAwsClientConfig();
-  const client = new S3(config);
+  const client = createS3Client();
   if (bucket === getTargetCluster().bucket) return client;
   const region = await lookUpBucketRegion(client, bucket);
   if (region === undefined || region === (await client.config.region())) return client;
-  return new S3({ ...config, region });
+  return createS3Client({ ...getAwsClientConfig(), region });
 }
 
 /**

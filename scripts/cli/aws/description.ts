@@ -1,6 +1,6 @@
 /** Reads the description that Pulumi has published, for commands that run without the state. */
 
-import { GetObjectCommand, S3Client } from "@aws-sdk/client-s3";
+import { GetObjectCommand } from "@aws-sdk/client-s3";
 import {
   clusterDescriptionSchema,
   type ClusterDescription,
@@ -18,6 +18,7 @@ import {
 import { UsageError } from "../terminal/errors.ts";
 import { progressReporter } from "../terminal/progress.ts";
 import { parseUnsanitizedJson } from "../terminal/untrustedText.ts";
+import { createS3Client } from "./bucketClient.ts";
 import { getAwsClientConfig, identifyCaller } from "./credentials.ts";
 
 /** What S3's errors mean for someone who has named a cluster. */
@@ -41,7 +42,7 @@ async function downloadDescription(target: TargetCluster): Promise<ClusterDescri
     ExpectedBucketOwner: target.account,
   });
   const where = describeTargetCluster(target);
-  const { Body } = await new S3Client(getAwsClientConfig("patient", target))
+  const { Body } = await createS3Client(getAwsClientConfig("patient", target))
     .send(request)
     .catch((error: unknown) => {
       const remedy = remediesByS3Error.get(error instanceof Error ? error.name : "");

@@ -2,7 +2,8 @@
 
 import { randomBytes } from "node:crypto";
 import { hostname, userInfo } from "node:os";
-import { paginateListObjectsV2, PutObjectCommand, S3Client } from "@aws-sdk/client-s3";
+import { paginateListObjectsV2, PutObjectCommand, type S3Client } from "@aws-sdk/client-s3";
+import { mapInBatches } from "../../../components/contract/util/batches.ts";
 import { errorMessage } from "../../../components/contract/util/errorMessage.ts";
 import {
   clusterEventLimits,
@@ -15,7 +16,7 @@ import {
 } from "../../../components/contract/stored/events.ts";
 import { allMemberNames, bucketKeys } from "../../../components/contract/names/storage.ts";
 import { readJsonObject } from "./backups.ts";
-import { getAwsClientConfig } from "./credentials.ts";
+import { createS3Client } from "./bucketClient.ts";
 import { chooseOriginalEvents, listCommandEventVersions } from "./eventVersions.ts";
 
 /** An event and its author: a member's name, or `operator`. */
@@ -98,20 +99,17 @@ export async function readClusterEvents(
           }),
         ),
       );
-    for (let at = 0; at < keys.length; at += eventReadLimits.atOnce) {
-      const some = keys.slice(at, at + eventReadLimits.atOnce);
-      for (const [place, batches] of (await Promise.all(some.map(readVersions))).entries()) {
-        const key = some[place] ?? "";
-        const { original, isOverwritten } = chooseOriginalEvents(batches);
-        if (batches.includes(undefined))
-          problems.push(failures.get(key) ?? `${key} cannot be read`);
-        else if (isOverwritten) problems.push(`${key} was overwritten; the original is shown`);
-        events.push(
-          ...(original ?? [])
-            .filter(({ at }) => at >= since && at <= until)
-            .map((each) => ({ ...each, by })),
-        );
-      }
+    const objects = await mapInBatches(keys, eventReadLimits.atOnce, readVersions);
+    for (const [place, batches] of objects.entries()) {
+      const key = keys[place] ?? "";
+      const { original, isOverwritten } = chooseOriginalEvents(batches);
+      if (batches.includes(undefined)) problems.push(failures.get(key) ?? `${key} cannot be read`);
+      else if (isOverwritten) problems.push(`${key} was overwritten; the original is shown`);
+      events.push(
+        ...(original ?? [])
+          .filter(({ at }) => at >= since && at <= until)
+          .map((each) => ({ ...each, by })),
+      );
     }
   };
   await Promise.all([...allMemberNames, cliEventWriter].map(readAll));
@@ -141,7 +139,7 @@ export function createCommandEventWriter(
     clusterEventLimits.text,
   );
   const Key = buildEventObjectKey(cliEventWriter, at, randomBytes(4).toString("hex"));
-  const client = new S3Client(getAwsClientConfig());
+  const client = createS3Client();
   return async (outcome) => {
     const Body = JSON.stringify([{ at, kind: "command", text, outcome } satisfies ClusterEvent]);
     const limit = { abortSignal: AbortSignal.timeout(5000) };

@@ -1,12 +1,11 @@
 /** `events`: lists the cluster's events, such as elections, replacements and restores. */
 
-import { S3Client } from "@aws-sdk/client-s3";
+import { createS3Client } from "../aws/bucketClient.ts";
 import { readClusterEvents } from "../aws/events.ts";
 import { requireBackupBucket, getClusterName, readStackOutputs } from "../stack/outputs.ts";
 import { exitCodes, printResult, printJson, printProgress } from "../terminal/output.ts";
 import { progressReporter } from "../terminal/progress.ts";
 import { formatTable } from "../terminal/table.ts";
-import { getAwsClientConfig } from "../aws/credentials.ts";
 import { parseTimeRangeOptions } from "../terminal/time.ts";
 
 export interface EventsCommandOptions {
@@ -25,7 +24,7 @@ export async function runEventsCommand(options: EventsCommandOptions): Promise<n
   const { since, until } = parseTimeRangeOptions(options);
   const stack = await readStackOutputs();
   const found = await progressReporter.during("reading the bucket", async () =>
-    readClusterEvents(new S3Client(getAwsClientConfig()), requireBackupBucket(stack), since, until),
+    readClusterEvents(createS3Client(), requireBackupBucket(stack), since, until),
   );
   const rows = found.events.map(({ at, by, kind, text, outcome }) => [
     new Date(at).toISOString().replace(/\.\d+/, ""),

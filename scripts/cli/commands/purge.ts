@@ -4,13 +4,14 @@ import { EC2, paginateDescribeVolumes } from "@aws-sdk/client-ec2";
 import { KMS, paginateListAliases } from "@aws-sdk/client-kms";
 import {
   paginateListBuckets,
-  S3,
+  type S3,
   type ListObjectVersionsRequest,
   type ObjectIdentifier,
 } from "@aws-sdk/client-s3";
 import { buildPhysicalNames } from "../../../components/contract/names/names.ts";
 import { ownerTagKeys } from "../../../components/contract/names/tags.ts";
 import { errorMessage } from "../../../components/contract/util/errorMessage.ts";
+import { createS3Client } from "../aws/bucketClient.ts";
 import { findClusterKmsKeys } from "../stateRepair/find.ts";
 import { listTaggedResources } from "../aws/inventory.ts";
 import { UsageError } from "../terminal/errors.ts";
@@ -84,7 +85,7 @@ export function filterRegionalCopies(
 }
 
 async function listBucketNames(cluster: string): Promise<string[]> {
-  const s3 = new S3(getAwsClientConfig());
+  const s3 = createS3Client();
   const names: string[] = [];
   for await (const { Buckets = [] } of paginateListBuckets({ client: s3 }, { Prefix: cluster })) {
     names.push(...Buckets.map(({ Name = "" }) => Name));
@@ -181,7 +182,7 @@ async function emptyAndDeleteBucket(
   Bucket: string,
   countDeleted: (versions: number) => void,
 ): Promise<void> {
-  const client = new S3(getAwsClientConfig());
+  const client = createS3Client();
   // The bucket's policy forbids deleting the cluster record.
   await client.deleteBucketPolicy({ Bucket });
   for (;;) {

@@ -12,6 +12,7 @@ import {
   type IOptions,
 } from "etcd3";
 import { agentKeyPrefix } from "../../../components/contract/api/migrationData.ts";
+import { mapInBatches } from "../../../components/contract/util/batches.ts";
 import { NonRetryableError, withRetries } from "../../../components/contract/util/retry.ts";
 import {
   createScanCursor,
@@ -233,7 +234,7 @@ export class FailoverEtcdClient {
 
   /** Reads the given keys in order, now or at a revision, and omits those that do not exist. */
   async readKeys(keys: readonly Buffer[], revision = 0n): Promise<IKeyValue[]> {
-    const answers = await mapInBatches(keys, async (key) =>
+    const answers = await mapInBatches(keys, etcdCallsAtOnce, async (key) =>
       this.ask(async (client) => client.kv.range({ key, revision: revision.toString() })),
     );
     return answers.flatMap(({ kvs }) => kvs);
@@ -306,17 +307,8 @@ interface FetchedKeyPage {
   readonly cursor: KeyScanCursor | undefined;
 }
 
-/** Maps over items concurrently, 256 at a time. */
-export async function mapInBatches<T, Answer>(
-  all: readonly T[],
-  mapItem: (one: T) => Promise<Answer>,
-): Promise<Answer[]> {
-  const answers: Answer[] = [];
-  for (let at = 0; at < all.length; at += 256) {
-    answers.push(...(await Promise.all(all.slice(at, at + 256).map(mapItem))));
-  }
-  return answers;
-}
+/** How many calls about single keys or leases are sent to etcd at once. */
+export const etcdCallsAtOnce = 256;
 
 export function errorMatches(error: unknown, message: RegExp): boolean {
   return error instanceof Error && message.test(error.message);

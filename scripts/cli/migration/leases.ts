@@ -6,7 +6,8 @@
 
 import { castGrpcError, EtcdLeaseInvalidError, GRPCUnavailableError } from "etcd3";
 import { sampleNames } from "../../../components/contract/api/migrationData.ts";
-import { mapInBatches, errorMatches, type FailoverEtcdClient } from "./failoverClient.ts";
+import { mapInBatches } from "../../../components/contract/util/batches.ts";
+import { etcdCallsAtOnce, errorMatches, type FailoverEtcdClient } from "./failoverClient.ts";
 import { formatCountWithExamples } from "./format.ts";
 
 /**
@@ -57,7 +58,7 @@ export class LeaseMirror {
   /** Grants the leases that the destination lacks. The id "0" means no lease. */
   async grantMissing(ids: readonly string[]): Promise<void> {
     const missing = [...new Set(ids)].filter((id) => id !== "0" && !this.#held.has(id));
-    await mapInBatches(missing, async (id) => {
+    await mapInBatches(missing, etcdCallsAtOnce, async (id) => {
       await this.#grant(id, (await this.#from.leaseSeconds(id)) || expiredLeaseTtlSeconds);
     });
   }
@@ -83,6 +84,7 @@ export class LeaseMirror {
     const ofAgents = new Set((await this.#to.ownKeys()).map(({ lease }) => lease));
     await mapInBatches(
       ended.filter((id) => !ofAgents.has(id)),
+      etcdCallsAtOnce,
       async (id) => this.#revoke(id),
     );
   }
@@ -182,7 +184,7 @@ export async function verifyLeaseTtls(
   etcd: FailoverEtcdClient,
   wanted: readonly GrantedLease[],
 ): Promise<GrantedLease[]> {
-  const all = await mapInBatches(wanted, async (lease) => ({
+  const all = await mapInBatches(wanted, etcdCallsAtOnce, async (lease) => ({
     lease,
     granted: await etcd.leaseSeconds(lease.id),
   }));

@@ -12,6 +12,7 @@
  * hand-over leaves the source as it was; the next run writes only what differs.
  */
 
+import { mapInBatches } from "../../../components/contract/util/batches.ts";
 import {
   diffKeyPages,
   planOrderedCreates,
@@ -21,7 +22,7 @@ import {
   type KeyWrite,
 } from "./changes.ts";
 import {
-  mapInBatches,
+  etcdCallsAtOnce,
   isCompactedError,
   isAgentKey,
   type FailoverEtcdClient,
@@ -365,7 +366,7 @@ export async function verifyMigration(
 ): Promise<MigrationVerification> {
   const { from, to, report } = request;
   report.now("comparing leases");
-  const wanted = await mapInBatches(await from.leases(), async (id) => ({
+  const wanted = await mapInBatches(await from.leases(), etcdCallsAtOnce, async (id) => ({
     id,
     seconds: await from.leaseSeconds(id),
   }));

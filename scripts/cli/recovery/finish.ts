@@ -1,6 +1,5 @@
 /** The end of a restore, also of an interrupted one: gives back fenced members, and verifies. */
 
-import { S3 } from "@aws-sdk/client-s3";
 import {
   maxQuotaBytes,
   memberRestorePasses,
@@ -8,6 +7,7 @@ import {
 } from "../../../components/contract/limits/dataTimeout.ts";
 import { nameFailedHead } from "../../../components/contract/util/unreadableObject.ts";
 import { readRecordSummary } from "../aws/backups.ts";
+import { createS3Client } from "../aws/bucketClient.ts";
 import { getAwsApiConfig } from "../aws/credentials.ts";
 import { listFencingProblems, unfenceMembers } from "../aws/fencing.ts";
 import type { SshSession } from "../remote/sshSession.ts";
@@ -72,7 +72,7 @@ export async function resumeRestore(
 
 /** The size of the data from which the running generation is restored. */
 async function readSourceBytes(stack: ClusterStackOutputs): Promise<number> {
-  const [client, Bucket] = [new S3(getAwsApiConfig()), requireBackupBucket(stack)];
+  const [client, Bucket] = [createS3Client(getAwsApiConfig()), requireBackupBucket(stack)];
   const { key: Key } = (await readRecordSummary(client, Bucket)).source;
   if (Key === undefined) return 0;
   const head = await client.headObject({ Bucket, Key }).catch(nameFailedHead(Bucket, Key));

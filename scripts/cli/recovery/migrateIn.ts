@@ -3,7 +3,6 @@
  */
 
 import { createReadStream, statSync } from "node:fs";
-import { S3 } from "@aws-sdk/client-s3";
 import {
   maxQuotaBytes,
   memberRestorePasses,
@@ -15,6 +14,7 @@ import type {
 } from "../../../components/contract/api/agentApi.ts";
 import { bucketKeys } from "../../../components/contract/names/storage.ts";
 import { formatPercent, readRecordSummary } from "../aws/backups.ts";
+import { createS3Client } from "../aws/bucketClient.ts";
 import type { SnapshotFileInfo } from "../migration/snapshotFile.ts";
 import { callAgent } from "../remote/agentCalls.ts";
 import type { SshSession } from "../remote/sshSession.ts";
@@ -28,7 +28,6 @@ import { readBucketKmsKey, putExpiringObject } from "./importCopy.ts";
 import { findPlanDrift, planClusterRestore, type ClusterRestorePlan } from "./plan.ts";
 import { queryRestoreReports } from "./survey.ts";
 import { switchGeneration } from "./switch.ts";
-import { getAwsClientConfig } from "../aws/credentials.ts";
 
 /** Long enough for the members to restore the largest database. */
 const restoreVerifyTimeoutSeconds = scaleTimeoutSeconds(900, maxQuotaBytes, memberRestorePasses);
@@ -77,7 +76,7 @@ async function uploadDatabaseFile(
   stack: ClusterStackOutputs,
   { path, sha256 }: SnapshotFileInfo,
 ): Promise<string> {
-  const [client, bucket] = [new S3(getAwsClientConfig()), requireBackupBucket(stack)];
+  const [client, bucket] = [createS3Client(), requireBackupBucket(stack)];
   const place = {
     bucket,
     keyArn: await readBucketKmsKey(client, bucket),
@@ -114,7 +113,7 @@ export async function applyMigrationRestore(
   const generation = await switchGeneration(session, { ...request, unchangedSince: index });
   onStep("switched");
   printProgress(`generation ${generation} has begun; the members restore its data`);
-  const record = await readRecordSummary(new S3(getAwsClientConfig()), requireBackupBucket(stack));
+  const record = await readRecordSummary(createS3Client(), requireBackupBucket(stack));
   const verdicts = await Promise.all(
     stack.members.map(async ({ name }) =>
       callAgentVerify(session, name, restoreVerifyTimeoutSeconds),

@@ -1,7 +1,6 @@
 /** Keeps a note of each open restore in the bucket, so that a repeated command recognises it. */
 
 import { randomBytes } from "node:crypto";
-import { S3 } from "@aws-sdk/client-s3";
 import { bucketKeys } from "../../../components/contract/names/storage.ts";
 import { errorMessage } from "../../../components/contract/util/errorMessage.ts";
 import {
@@ -10,6 +9,7 @@ import {
   readJsonObject,
   readRecordSummary,
 } from "../aws/backups.ts";
+import { createS3Client } from "../aws/bucketClient.ts";
 import { getAwsApiConfig } from "../aws/credentials.ts";
 import { requireBackupBucket, type ClusterStackOutputs } from "../stack/outputs.ts";
 import { formatCliCommand } from "../stack/suggestedCommands.ts";
@@ -47,7 +47,7 @@ export function formatCheckCommands(fenced: readonly string[]): string {
  * operators cannot overwrite each other's. Operators cannot delete, so a closed note is empty.
  */
 export class RestoreNotes {
-  readonly #client = new S3({ ...getAwsApiConfig("quick"), maxAttempts: 4 });
+  readonly #client = createS3Client({ ...getAwsApiConfig("quick"), maxAttempts: 4 });
   readonly #stack: ClusterStackOutputs;
   readonly #request: RestoreRequest;
   readonly #typed: RestoreWords;

@@ -1,6 +1,7 @@
 /** Reads and writes the live keys for a revert. */
 
 import { Range, type IKeyValue, type IRequestOp } from "etcd3";
+import { mapInBatches } from "../../../components/contract/util/batches.ts";
 import { errorMessage } from "../../../components/contract/util/errorMessage.ts";
 import type { AgentResponse } from "../../../components/contract/api/agentApi.ts";
 import { keysResponseLimits } from "../../../components/contract/api/pastKeys.ts";
@@ -9,7 +10,7 @@ import {
   isAgentKey,
   isTooLargeError,
   errorMatches,
-  mapInBatches,
+  etcdCallsAtOnce,
   type FailoverEtcdClient,
 } from "../migration/failoverClient.ts";
 import {
@@ -71,7 +72,7 @@ export async function planRevertFromLiveKeys(
   const differing = [...past].filter(([key]) => present.get(key)?.isUnchanged !== true);
   const leases = [...new Set(differing.map(([, { lease }]) => lease))].filter((id) => id !== "0");
   let checked = 0;
-  await mapInBatches(leases, async (ID) => {
+  await mapInBatches(leases, etcdCallsAtOnce, async (ID) => {
     if (await hasLeaseEnded(etcd, ID)) ended.add(ID);
     show(`checking leases: ${(checked += 1)} of ${leases.length}`);
   });

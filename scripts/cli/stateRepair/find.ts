@@ -6,10 +6,11 @@ import * as elb from "@aws-sdk/client-elastic-load-balancing-v2";
 import * as iam from "@aws-sdk/client-iam";
 import * as kms from "@aws-sdk/client-kms";
 import * as route53 from "@aws-sdk/client-route-53";
-import * as s3 from "@aws-sdk/client-s3";
 import * as ssm from "@aws-sdk/client-ssm";
+import { mapInBatches } from "../../../components/contract/util/batches.ts";
 import { nameFailedHead } from "../../../components/contract/util/unreadableObject.ts";
 import { ownerTagKeys } from "../../../components/contract/names/tags.ts";
+import { createS3Client } from "../aws/bucketClient.ts";
 import type { PulumiStateResource } from "../stack/deployment.ts";
 import type { TaggedEc2Resource } from "../aws/inventory.ts";
 import { monitoringOrphanFinders } from "./findMonitoring.ts";
@@ -149,7 +150,7 @@ export const orphanFindersByType: Readonly<Record<string, OrphanFinder>> = {
   "aws:s3/bucket:Bucket": async ({ wanted }) => {
     const name = getStringInput(wanted, "bucket");
     const found = await ignoreAwsErrors(["NotFound", "NoSuchBucket"], () =>
-      new s3.S3({ ...getAwsClientConfig(), ...getRegionOverride(wanted) })
+      createS3Client({ ...getAwsClientConfig(), ...getRegionOverride(wanted) })
         .headBucket({
           Bucket: name,
         })
@@ -250,11 +251,8 @@ export async function findClusterKmsKeys(
     const found: string[] = [];
     for await (const { Keys = [] } of kms.paginateListKeys({ client, pageSize: 1000 }, {})) {
       const ids = dropEmptyIds(...Keys.map(({ KeyId }) => KeyId)).filter((id) => !known.has(id));
-      for (let at = 0; at < ids.length; at += kmsCallsAtOnce) {
-        const batch = ids.slice(at, at + kmsCallsAtOnce);
-        const answers = await Promise.all(batch.map(isWanted));
-        found.push(...batch.filter((_, index) => answers[index] === true));
-      }
+      const answers = await mapInBatches(ids, kmsCallsAtOnce, isWanted);
+      found.push(...ids.filter((_, index) => answers[index] === true));
     }
     return found;
   });

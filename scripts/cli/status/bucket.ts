@@ -1,6 +1,6 @@
 /** Reads a cluster's generation, reports, notices and restorable period from its bucket. */
 
-import { NoSuchKey, paginateListObjectsV2, S3Client } from "@aws-sdk/client-s3";
+import { NoSuchKey, paginateListObjectsV2, type S3Client } from "@aws-sdk/client-s3";
 import { z } from "zod";
 import { errorMessage } from "../../../components/contract/util/errorMessage.ts";
 import { bucketKeys } from "../../../components/contract/names/storage.ts";
@@ -11,6 +11,7 @@ import {
   readRecordSummary,
   type ListedBackup,
 } from "../aws/backups.ts";
+import { createS3Client } from "../aws/bucketClient.ts";
 import { getAwsClientConfig } from "../aws/credentials.ts";
 import { getProxyAgents } from "../aws/proxyAgent.ts";
 import { requireBackupBucket, type ClusterStackOutputs } from "../stack/outputs.ts";
@@ -48,7 +49,7 @@ const quorumLossReportSchema = z.object({ epoch: z.int(), holds: z.string() });
 
 /** Never throws: an S3 error is returned in `unknown` or as `problem`, for `status` to show. */
 export async function readBucketStatus(stack: ClusterStackOutputs): Promise<BackupBucketStatus> {
-  const client = new S3Client({
+  const client = createS3Client({
     ...getAwsClientConfig("quick"),
     requestHandler: {
       ...getProxyAgents(),

@@ -5,8 +5,9 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { Etcd3 } from "etcd3";
+import { mapInBatches } from "../../../components/contract/util/batches.ts";
 import { parseConnectionConfig } from "../../../scripts/cli/migration/externalEtcd.ts";
-import { mapInBatches } from "../../../scripts/cli/migration/failoverClient.ts";
+import { etcdCallsAtOnce } from "../../../scripts/cli/migration/failoverClient.ts";
 import { fillLikeKubernetes } from "../../support/etcd/moveEnds.ts";
 
 const urls = process.env["ETCDCTL_ENDPOINTS"] ?? "";
@@ -21,10 +22,10 @@ else if (kind === "ticks") {
     await Promise.all([client.put("/tick").value(`${second} ${Date.now()}`).exec(), sleep(1000)]);
 } else {
   const [prefix = "", keys, leaseCount] = words;
-  const leases = await mapInBatches(countTo(leaseCount), async () =>
+  const leases = await mapInBatches(countTo(leaseCount), etcdCallsAtOnce, async () =>
     client.leaseClient.leaseGrant({ TTL: 3600 }),
   );
-  await mapInBatches(countTo(keys), async (at) =>
+  await mapInBatches(countTo(keys), etcdCallsAtOnce, async (at) =>
     client.kv.put({
       key: Buffer.from(`${prefix}${at}/owner`),
       lease: leases[at % leases.length]?.ID ?? "0",
