@@ -1,7 +1,18 @@
 /** Jest's settings for the unit tests and the simulation. */
 
 import { availableParallelism } from "node:os";
+import { relative } from "node:path";
 import { scaleDeadline } from "./test/support/deadline.ts";
+
+// Jest would pass over the files of `node --test` without a word.
+const nodeTestPaths = process.argv
+  .slice(2)
+  .map((argument) => relative(import.meta.dirname, argument))
+  .filter((path) => /^test\/(unit\/cli|integration|e2e|bench)(\/|$)/.test(path));
+if (nodeTestPaths.length > 0) {
+  console.error(`These are not Jest's tests. Run: npm test -- ${nodeTestPaths.join(" ")}`);
+  process.exit(1);
+}
 
 /** Types are checked once by tsc; here SWC only strips them, which keeps a run small and quick. */
 const parser = { syntax: "typescript" };

@@ -1,8 +1,9 @@
-/** Runs `make test` or one suite of test/suites.tsv, and sums up the results. */
+/** Runs `make test`, one suite of test/suites.tsv or the named files, and sums up the results. */
 
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { buildNamedFileSteps, TestSelectionError } from "./testRunner/namedFiles.ts";
 import { formatCostliestFiles, readHostSeconds } from "./testRunner/testCost.ts";
 import { otherLabSkipReason } from "./testRunner/testResults.ts";
 import { recordFailedFiles, runTestStages } from "./testRunner/testStages.ts";
@@ -14,11 +15,12 @@ import {
 } from "./testRunner/testStep.ts";
 import { buildSuiteStages, failedFilesFolder } from "./testRunner/testSuites.ts";
 
-const suite = process.argv[2];
+const [suite, ...paths] = process.argv.slice(2);
 /** A long suite goes on after a failure, because it runs unattended. */
-const isPartOfMakeTest = suite === undefined || ["unit", "quick", "failed"].includes(suite);
+const isPartOfMakeTest =
+  paths.length === 0 && (suite === undefined || ["unit", "quick", "failed"].includes(suite));
 const scratchFolder = mkdtempSync(join(tmpdir(), "etcd-cluster-test-"));
-const resultsFolder = process.env["TEST_RESULTS_DIR"];
+const resultsFolder = paths.length === 0 ? process.env["TEST_RESULTS_DIR"] : undefined;
 const costFile = join(resultsFolder || scratchFolder, "costs.tsv");
 
 /** Runs a step, unless an earlier run with the same TEST_RESULTS_DIR has recorded its result. */
@@ -64,7 +66,12 @@ function printSummary(steps: readonly TestStep[], outcomes: Map<TestStep, TestSt
 
 const hostSecondsAtStart = readHostSeconds();
 try {
-  const stages = await buildSuiteStages(suite, scratchFolder);
+  // npm runs scripts in the package's root, and puts the caller's folder into INIT_CWD.
+  const cwd = process.env["INIT_CWD"] ?? process.cwd();
+  const stages =
+    paths.length > 0
+      ? [{ steps: buildNamedFileSteps(paths, cwd) }]
+      : await buildSuiteStages(suite, scratchFolder);
   const steps = stages.flatMap((stage) => stage.steps);
   if (suite === "failed" && steps.length === 0) console.log("No failed test is on record.");
   const outcomes = await runTestStages(stages, isPartOfMakeTest, runStepOnce);
@@ -74,7 +81,7 @@ try {
     console.log("\nThe steps after a failure have not run: finish with `make test`.");
   printSummary(steps, outcomes);
 } catch (error) {
-  console.error(error);
+  console.error(error instanceof TestSelectionError ? error.message : error);
   console.log("\n0 passed, 1 failed");
   process.exitCode = 1;
 } finally {

@@ -29,6 +29,8 @@ export interface TestStep {
   readonly buffersOutput?: boolean;
   /** Prints how many files have run, and the failures, instead of a line for every test. */
   readonly isQuiet?: boolean;
+  /** Printed if the step fails. */
+  readonly failureHint?: string;
 }
 
 export interface TestStepOutcome extends TestStepResults {
@@ -114,6 +116,7 @@ export async function runTestStep(
   const count = countStepResults(result.exitCode === 0, parse, written);
   const seconds = ((performance.now() - started) / 1000).toFixed(1);
   console.log(`== ${name}: ${count.passed} passed, ${count.failed} failed (${seconds} s)`);
+  if (count.failed > 0 && step.failureHint !== undefined) console.log(step.failureHint);
   // A TAP report names the file that defines a test, which may be a harness and not the test file.
   const passedFiles = readIfWritten(passedList).split("\n");
   const failedFiles =

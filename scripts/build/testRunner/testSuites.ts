@@ -34,9 +34,14 @@ const etcdVersionSensitiveTests = [
 ].map((name) => `test/integration/${name}.test.ts`);
 
 /** Integration tests that only build and compare, so they need neither root nor the toolchain. */
-const packageBuildTests = ["checkout", "package", "reference", "schema"].map(
-  (name) => `test/integration/package/${name}.test.ts`,
-);
+const packageBuildTests = [
+  "checkout",
+  "lockfile",
+  "notBuilt",
+  "package",
+  "reference",
+  "schema",
+].map((name) => `test/integration/package/${name}.test.ts`);
 
 /**
  * Integration tests that run Pulumi, and no etcd. Nothing in them depends on timing, so they use the
@@ -50,7 +55,7 @@ const engineTests = [
 ];
 
 /** The slowest tests of the lab's own emulation, which only `make test-repetitions` runs. */
-const slowLabTests = [
+export const slowLabTests = [
   ...listTestFiles("test/integration/lab/providers"),
   ...[
     "daemon",
@@ -78,7 +83,7 @@ function listProjectFiles(...patterns: string[]): string[] {
     .filter((path) => path !== "" && existsSync(join(repositoryRoot, path)));
 }
 
-function buildNodeTestStep(
+export function buildNodeTestStep(
   name: string,
   files: readonly string[],
   options: readonly string[] = [],
@@ -103,7 +108,9 @@ const cores = Math.min(availableParallelism(), 6);
 const roomyNode = ["node", "--min-semi-space-size=64", "--max-semi-space-size=128"] as const;
 const jest = [...roomyNode, "node_modules/jest/bin/jest.js"] as const;
 
-const commandTestStep = buildNodeTestStep("command tests", listTestFiles("test/unit/cli"), [
+export const jestStep: TestStep = { name: "unit tests", command: jest, runner: "jest" };
+
+export const commandTestStep = buildNodeTestStep("command tests", listTestFiles("test/unit/cli"), [
   `--test-concurrency=${cores}`,
   // This builds the command once, instead of in each file that finds it stale.
   "--test-global-setup=./test/support/shippedCommand.ts",
@@ -118,7 +125,7 @@ const unitTestStages: TestStage[] = [
   },
   {
     steps: [
-      { name: "unit tests", command: jest, runner: "jest", isQuiet: true },
+      { ...jestStep, isQuiet: true },
       { ...commandTestStep, isQuiet: true },
     ],
     atOnce: 2,
