@@ -10,6 +10,7 @@ import {
   readTextWithLf,
   writeFileIfChanged,
 } from "./package/bundle.mjs";
+import { importTypeScript } from "./package/importTypeScript.mjs";
 
 const agentEntryPoint = join(repositoryRoot, "scripts", "agent", "main.ts");
 const systemdUnitsDir = join(repositoryRoot, "scripts/machine/systemd");
@@ -18,7 +19,6 @@ const agentArchivePath = resolve(
 );
 
 try {
-  const { importTypeScript } = await import("./package/importTypeScript.mjs");
   const { agentScripts, sourcesFile, sourcesHash } = await importTypeScript(
     "scripts/program/agentSources.ts",
   );
@@ -42,10 +42,6 @@ try {
   }
 } catch (error) {
   // One line is enough, because esbuild has already printed the error and its location.
-  const reason =
-    error?.code === "ERR_MODULE_NOT_FOUND"
-      ? "not built, because the development dependencies are not installed: run `npm ci --include=dev`"
-      : String(error?.message ?? error).split("\n", 1)[0];
-  console.error(`agent: ${reason}`);
+  console.error(`agent: ${String(error?.message ?? error).split("\n", 1)[0]}`);
   process.exitCode = 1;
 }

@@ -14,9 +14,15 @@ import {
 import { createRequire } from "node:module";
 import { dirname, join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
-import { readTextWithLf, smallerZodPlugin, writeFileIfChanged } from "./package/bundle.mjs";
+import {
+  bundleLockedPackages,
+  readTextWithLf,
+  smallerZodPlugin,
+  writeFileIfChanged,
+} from "./package/bundle.mjs";
 import { formatBundledLicenses } from "./package/licenses.mjs";
 import { locateInPackage, relinkForPackage } from "./package/links.mjs";
+import { assertMatchesLockfile } from "./package/lockfile.mjs";
 
 const repositoryRoot = resolve(dirname(fileURLToPath(import.meta.url)), "..", "..");
 const componentsDir = join(repositoryRoot, "components");
@@ -76,13 +82,10 @@ async function compileStackProgram() {
     path: path.replace("./components/", "./").replace(/\.ts$/, ".js"),
     external: true,
   });
-  const { build } = await import("esbuild");
   const outfile = join(distDir, "stackProgram.js");
-  const { metafile } = await build({
-    absWorkingDir: repositoryRoot,
+  const { metafile } = await bundleLockedPackages({
     entryPoints: ["index.ts"],
     outfile,
-    metafile: true,
     bundle: true,
     external: ["@pulumi/*"],
     platform: "node",
@@ -113,6 +116,8 @@ function copyLinkedPages() {
 }
 
 try {
+  const compilers = ["esbuild", "typescript", "@swc/core"].map((name) => `node_modules/${name}`);
+  assertMatchesLockfile(repositoryRoot, compilers);
   mkdirSync(distDir, { recursive: true });
   // Remove old output, whose source may be gone. The agent's and the command's bundles stay,
   // because they may be in use.

@@ -10,7 +10,8 @@ import {
 import { createRequire } from "node:module";
 import { dirname, join, relative, resolve, sep } from "node:path";
 import { fileURLToPath } from "node:url";
-import { formatBundledLicenses } from "./licenses.mjs";
+import { formatBundledLicenses, listBundledPackages } from "./licenses.mjs";
+import { assertMatchesLockfile } from "./lockfile.mjs";
 
 export const repositoryRoot = resolve(dirname(fileURLToPath(import.meta.url)), "..", "..", "..");
 
@@ -56,22 +57,34 @@ export function readFolderFiles(folder, prefix) {
   );
 }
 
+/** Runs esbuild, and throws unless it and all that it has bundled are the lockfile's packages. */
+export async function bundleLockedPackages(options) {
+  assertMatchesLockfile(repositoryRoot, ["node_modules/esbuild"]);
+  const { build } = await import("esbuild");
+  const result = await build({
+    ...options,
+    absWorkingDir: repositoryRoot,
+    metafile: true,
+    // Modules keep the lockfile's paths, even if node_modules is a link.
+    preserveSymlinks: true,
+  });
+  assertMatchesLockfile(repositoryRoot, listBundledPackages(result.metafile));
+  return result;
+}
+
 /**
  * Bundles a program into files by name: a chunk in `lib` for each lazy import, and the proto files
  * that etcd3 loads. Libraries' ES modules are preferred because they can be tree-shaken, which
  * removes nine tenths of the EC2 client. `LICENSES.txt` has the licences of the bundled libraries.
  */
 export async function bundleProgram(options) {
-  const { build } = await import("esbuild");
-  const { outputFiles, warnings, metafile } = await build({
-    absWorkingDir: repositoryRoot,
+  const { outputFiles, warnings, metafile } = await bundleLockedPackages({
     chunkNames: "lib/[hash]",
     // Nothing is written there. The path must be absolute, which "/" is not on Windows.
     outdir: repositoryRoot,
     bundle: true,
     splitting: true,
     write: false,
-    metafile: true,
     platform: "node",
     format: "esm",
     mainFields: ["module", "main"],

@@ -1,15 +1,10 @@
 // Imports a TypeScript module through esbuild, for scripts that npm runs with the host's Node,
 // which may be too old to strip types.
-import { dirname, resolve } from "node:path";
-import { fileURLToPath } from "node:url";
-import { build } from "esbuild";
-
-const absWorkingDir = resolve(dirname(fileURLToPath(import.meta.url)), "..", "..", "..");
+import { bundleLockedPackages } from "./bundle.mjs";
 
 /** `path` is relative to the checkout's root. */
 export async function importTypeScript(path) {
-  const { outputFiles } = await build({
-    absWorkingDir,
+  const { outputFiles } = await bundleLockedPackages({
     entryPoints: [path],
     bundle: true,
     write: false,

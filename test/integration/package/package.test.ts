@@ -404,6 +404,15 @@ describe("the packed component", () => {
     assert.deepEqual([found.sort(), kind], [names, "function"]);
   });
 
+  test("an ES module gets the same names and values from it as from the compiled index", () => {
+    const compare = `
+      import assert from "node:assert/strict";
+      import * as entry from "etcd-cluster";
+      import * as index from ${JSON.stringify(join(own, "dist/index.js"))};
+      assert.deepEqual({ ...entry }, { ...index });`;
+    assert.deepEqual(node("--input-type=module", "-e", compare), { status: 0, said: "" });
+  });
+
   test("it contains everything that machines run, and reads nothing outside itself and its peer dependencies", () => {
     const look = `
       const { locateAgentBundle, readMachineScript } = require(${JSON.stringify(join(own, "dist/artifacts/machineFiles.js"))});
