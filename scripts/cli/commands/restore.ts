@@ -78,12 +78,12 @@ export async function runRestoreCommand(options: RestoreCommandOptions): Promise
     const command = formatRetryCommand(run, [...plan.named, ...plan.proposed]);
     printProgress(`--at will mean a later time; for the same time: ${command}`);
   };
-  const code = await executeRestorePlan(run, plan, members).catch(async (error: unknown) => {
-    if (!isRelative) throw error;
+  const stop = { isUnderWay: false };
+  const code = await executeRestorePlan(run, plan, members, stop).catch(async (error: unknown) => {
     // A member's refusal is a result, not an interruption.
     const isRefusal = error instanceof AgentCallError && error.exitCode === exitCodes.failed;
-    if (isRefusal && (await notes.withdraw())) printFixedCommand();
-    else addReportToError(error);
+    if (isRelative && isRefusal && (await notes.withdraw())) printFixedCommand();
+    else if (isRelative || stop.isUnderWay) addReportToError(error);
     throw error;
   });
   if (isRelative && code === exitCodes.notConfirmed) printFixedCommand();
@@ -136,10 +136,12 @@ async function assertCutStillHolds(
   if (change !== undefined) throw new Error(`nothing was restored, because meanwhile ${change}`);
 }
 
+/** Sets `stop.isUnderWay` while an error leaves open whether the next generation has begun. */
 async function executeRestorePlan(
   run: RestoreContext,
   plan: ClusterRestorePlan,
   members: readonly MemberRestoreReport[],
+  stop: { isUnderWay: boolean },
 ): Promise<number> {
   const { stack, session, options, confirmation, notes } = run;
   const cluster = getClusterName(stack);
@@ -174,7 +176,7 @@ async function executeRestorePlan(
   const change = findPlanDrift(plan, planClusterRestore(await queryRestoreReports(run), run.named));
   if (change !== undefined) {
     throw new Error(
-      `nothing was changed, because meanwhile ${change}. For a new plan: ${formatRetryCommand(run, [])}`,
+      `nothing was changed, because meanwhile ${change}. For a new plan: ${formatRetryCommand(run, run.named)}`,
     );
   }
   const fenced = [...plan.named, ...plan.proposed];
@@ -183,7 +185,6 @@ async function executeRestorePlan(
   await fenceForRestore(run, plan, worker);
   const checkStopped = cut && (() => assertCutStillHolds(run, members, cut));
   const request = { cluster, plan, worker, source, copy: options.copy, checkStopped };
-  const stop = { hasBegun: false };
   const onStop = (): void => {
     setInterruptionReport({
       known: "within a minute, the members either restore the data or go on as they were",
@@ -193,14 +194,10 @@ async function executeRestorePlan(
           ? `${formatRetryCommand(run, fenced)} completes this restore in either case, and does not repeat it`
           : `after a minute, \`${formatCliCommand("events")}\` shows whether it has. Only if not: ${formatRetryCommand(run, fenced)}`,
     });
-    stop.hasBegun = true;
+    stop.isUnderWay = true;
   };
-  const generation = await switchGeneration(session, { ...request, onStop }).catch(
-    (error: unknown) => {
-      if (stop.hasBegun) addReportToError(error);
-      throw error;
-    },
-  );
+  const generation = await switchGeneration(session, { ...request, onStop });
+  stop.isUnderWay = false;
   printProgress(`generation ${generation} has begun; the members restore its data`);
   return unfenceAndVerify(run, plan, generation);
 }

@@ -58,7 +58,7 @@ export async function resumeRestore(
   const running = await listFencingProblems(resolveMemberNames(stack, plan.named));
   if (running.length > 0) {
     throw new Error(
-      `${reason}, so nobody is fenced for it: --again restores anew, and \`etcd-cluster replace\` gives a member another machine`,
+      `${reason}, so this command does not fence ${plan.named.join(", ")}: --again restores anew, and \`etcd-cluster replace\` gives a member another machine`,
     );
   }
   const verb = `give ${plan.named.join(", ")} new machines`;

@@ -8,7 +8,7 @@ import { buildStateWithOutputs, hostKey, outputs } from "../../support/operatorS
 import { member } from "./outcomes.ts";
 import { staging, startShell } from "./twoAccounts.ts";
 
-const sourceKey = `control/sources/${"a".repeat(64)}`;
+export const sourceKey = `control/sources/${"a".repeat(64)}`;
 
 /** One answer that fits each of the agent's commands. */
 const answer = {
@@ -59,14 +59,16 @@ if matches("hangsIn"):
         time.sleep(0.05)
     sys.exit()
 generation = int(open("generation").read())
-if "switch" in words or "--confirm" in words:
+if "switch" in words or "--confirm" in words or matches("beginsGenerationIn"):
     open("generation", "w").write(str(generation + 1))
 drop("dropsAfter")
 print(json.dumps({**json.load(open("answer")), "generation": generation, "begun": generation + 1}))
 `;
 
 /** Each value names a call of the agent by some of its words. */
-type Script = Partial<Record<"dropsBefore" | "dropsAfter" | "fails" | "hangsIn", string>>;
+type Script = Partial<
+  Record<"dropsBefore" | "dropsAfter" | "fails" | "hangsIn" | "beginsGenerationIn", string>
+>;
 
 export async function startScriptedMember() {
   const shell = await startShell();
@@ -81,7 +83,6 @@ export async function startScriptedMember() {
     writeFileSync(file("script"), JSON.stringify(steps));
   };
   writeFileSync(file("ssh.py"), sshProgram);
-  writeFileSync(file("answer"), JSON.stringify(answer));
   return {
     file,
     script,
@@ -93,14 +94,17 @@ export async function startScriptedMember() {
       for (const method of ["GET", "PUT"])
         replies.set(method, () => [403, "<Error><Code>AccessDenied</Code></Error>"]);
     },
-    reset() {
+    /** `facts` replace fields of the answer. Every member of the roster gives that answer. */
+    reset(facts: Partial<typeof answer> = {}) {
+      const { roster } = { ...answer, ...facts };
       const stack = {
         ...outputs,
-        members: [{ ...member, name: "m1", groupName: "dev-m1" }],
-        memberHostKeys: { m1: hostKey("m1") },
+        members: roster.map((name) => ({ ...member, name, groupName: `dev-${name}` })),
+        memberHostKeys: Object.fromEntries(roster.map((name) => [name, hostKey(name)])),
         backupBucket: bucket,
       };
       shell.reset(buildStateWithOutputs(stack).deployment.resources);
+      writeFileSync(file("answer"), JSON.stringify({ ...answer, ...facts }));
       writeFileSync(file("generation"), "1");
       script({});
       shell.program("ssh", `exec python3 '${file("ssh.py")}' '${file("")}' "$@"`);

@@ -5,61 +5,24 @@ import { join } from "node:path";
 import { after, test } from "node:test";
 import { execa } from "execa";
 import { restartCachingClientsAdvice as advice } from "../../../../scripts/cli/terminal/advice.ts";
-import { buildStateWithOutputs, hostKey, outputs } from "../../../support/operatorStack.ts";
+import { needs } from "../../../support/programs.ts";
 import { shippedCommand } from "../../../support/shippedCommand.ts";
-import { member } from "../outcomes.ts";
-import { staging, startShell } from "../twoAccounts.ts";
+import { sourceKey as copy, startScriptedMember } from "../scriptedMember.ts";
 
-const shell = await startShell();
+const member = await startScriptedMember();
 after(() => {
-  shell.stop();
+  member.stop();
 });
 
-const copy = "control/sources/a";
-
-/** One answer that fits each of the agent's commands in a restore. */
-const answer = {
-  cluster: "dev",
-  generation: 1,
-  roster: ["m1"],
-  sees: [],
-  canAttest: true,
-  hasQuorum: false,
-  isRestoring: false,
-  phase: "open",
-  epoch: 1,
-  attested: [],
-  unaccounted: [],
-  candidates: [],
-  begun: 2,
-  source: { key: copy, sha256: "a".repeat(64) },
-  name: "m1",
-  id: "1",
-  clusterId: "1",
-  role: "leader",
-  version: "3.6.0",
-  revision: 1,
-  dbSizeBytes: 1,
-  checkedAt: "2026-12-17T15:03:10Z",
-  copy,
-  upTo: 1,
-  lost: { revisions: 1, keys: 1, generations: 0, isMore: false },
-};
+const python = needs("python3");
 
 /** Returns the exit code, and for both outputs how often each has the advice, and its last line. */
 async function runRestore(program: readonly string[], line: string, facts: object = {}) {
-  const stack = {
-    ...outputs,
-    members: [{ ...member, name: "m1", groupName: "dev-m1" }],
-    memberHostKeys: { m1: hostKey("m1") },
-    backupBucket: `dev-${staging}-eu-central-1`,
-  };
-  shell.reset(buildStateWithOutputs(stack).deployment.resources);
-  shell.program("ssh", `echo '${JSON.stringify({ ...answer, ...facts })}'`);
+  member.reset(facts);
   const { exitCode, stdout, stderr } = await execa(
     process.execPath,
     ["--no-warnings", ...program, ...line.split(" ")],
-    { env: { ...shell.variables, AWS_PROFILE: "staging" }, extendEnv: false, reject: false },
+    { env: member.variables, extendEnv: false, reject: false },
   );
   const counts = [stdout, stderr].map((text) => text.split(advice).length - 1);
   const endsWithAdvice = stderr.endsWith(advice);
@@ -76,20 +39,27 @@ for (const [title, program, line, facts, exitCode, counts] of [
   ["the older script's plan for a revision", olderScript, "--before-revision 2", {}, 0, [1, 0]],
   ["the older script", olderScript, "--confirm dev", {}, 0, [1, 1]],
 ] as const) {
-  test(`${title} says which clients to restart`, async () => {
+  test(`${title} says which clients to restart`, python, async () => {
     const { seen, stderr } = await runRestore(program, line, facts);
     assert.deepEqual(seen, { exitCode, counts, endsWithAdvice: counts[1] === 1 }, stderr);
   });
 }
 
-test("with --json, the advice is on standard error, and the result is unchanged", async () => {
-  const { seen, stdout, stderr } = await runRestore(command, `--copy ${copy} --confirm dev --json`);
-  assert.deepEqual(seen, { exitCode: 0, counts: [0, 2], endsWithAdvice: true }, stderr);
-  assert.deepEqual(JSON.parse(stdout), {
-    cluster: "dev",
-    generation: 2,
-    restored: true,
-    verified: true,
-    problems: [],
-  });
-});
+test(
+  "with --json, the advice is on standard error, and the result is unchanged",
+  python,
+  async () => {
+    const { seen, stdout, stderr } = await runRestore(
+      command,
+      `--copy ${copy} --confirm dev --json`,
+    );
+    assert.deepEqual(seen, { exitCode: 0, counts: [0, 2], endsWithAdvice: true }, stderr);
+    assert.deepEqual(JSON.parse(stdout), {
+      cluster: "dev",
+      generation: 2,
+      restored: true,
+      verified: true,
+      problems: [],
+    });
+  },
+);

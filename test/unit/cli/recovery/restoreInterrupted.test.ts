@@ -9,7 +9,7 @@ import { restartCachingClientsAdvice as advice } from "../../../../scripts/cli/t
 import { waitFor } from "../../../support/poll.ts";
 import { needs } from "../../../support/programs.ts";
 import { shippedCommand } from "../../../support/shippedCommand.ts";
-import { startScriptedMember } from "../scriptedMember.ts";
+import { sourceKey, startScriptedMember } from "../scriptedMember.ts";
 
 const member = await startScriptedMember();
 after(() => {
@@ -215,3 +215,51 @@ test("a time that the member refuses does not block the next try", python, async
   const { exitCode } = await start("--at 1m --confirm dev");
   assert.deepEqual([exitCode, member.readGeneration()], [0, 2]);
 });
+
+const roster = ["m1", "m2", "m3"];
+
+test("the command for a new plan keeps the members of --fence", python, async () => {
+  member.reset({ roster });
+  member.script({ beginsGenerationIn: "prepare" });
+  const { exitCode, stderr } = await start(`--copy ${sourceKey} --fence m3 --confirm dev`);
+  assert.deepEqual(
+    [exitCode, ...lastLines(stderr, 1)],
+    [
+      1,
+      `etcd-cluster: nothing was changed, because meanwhile generation 2 has begun. For a new plan: \`etcd-cluster restore --copy ${sourceKey} --confirm dev --fence m3\``,
+    ],
+  );
+});
+
+test(
+  "a run that would only finish a restore names the members that it does not fence",
+  python,
+  async () => {
+    member.reset({ roster, isRestoring: true });
+    const { exitCode, stderr } = await start("--fence m2,m3 --confirm dev");
+    assert.deepEqual(
+      [exitCode, ...lastLines(stderr, 1)],
+      [
+        1,
+        "etcd-cluster: generation 1 has begun already, so this command does not fence m2, m3: --again restores anew, and `etcd-cluster replace` gives a member another machine",
+      ],
+    );
+  },
+);
+
+test(
+  "an error while the members stop says what is known, and an earlier one does not",
+  python,
+  async () => {
+    member.script({ fails: "prepare" });
+    const early = await start(`--copy ${sourceKey} --confirm dev`);
+    assert.deepEqual(lastLines(early.stderr, 1), ["etcd-cluster: m1: it failed"]);
+    member.script({ fails: "switch" });
+    assert.deepEqual(lastLines((await start("--copy m1 --confirm dev")).stderr, 4), [
+      "etcd-cluster: m1: it failed",
+      "  known: within a minute, the members either restore the data or go on as they were",
+      `  not known: whether generation 2 has begun. If so: ${advice}`,
+      "  next: `etcd-cluster restore --copy m1 --confirm dev` completes this restore in either case, and does not repeat it",
+    ]);
+  },
+);
