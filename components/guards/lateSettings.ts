@@ -76,7 +76,9 @@ export class LateSettings {
     this.settled =
       this.paths.length === 0
         ? Promise.resolve(early)
-        : this.recorded.promise.then((recorded) => settle(early.settings, recorded, validate));
+        : this.recorded.promise.then((recorded) =>
+            resolveLateSettings(early.settings, recorded, validate),
+          );
   }
 
   /**
@@ -169,7 +171,7 @@ function addDependencies(
     : value;
 }
 
-async function settle(
+async function resolveLateSettings(
   given: readonly LateSetting[],
   recorded: FlatSettings | undefined,
   validate: LateValidator,
