@@ -7,6 +7,7 @@ import {
   scaleTimeoutSeconds,
 } from "../../../components/contract/limits/dataTimeout.ts";
 import { backupReasonPattern } from "../../../components/contract/api/agentApi.ts";
+import { buildBackupKey } from "../../../components/contract/stored/backupKey.ts";
 import type { MemberConfig } from "../../../components/contract/stored/memberConfig.ts";
 import { rewriteRecordForReplication } from "../adapters/aws/recordStore.ts";
 import { checkDatabase, readDatabase, type DatabaseFacts } from "../adapters/datadir/database.ts";
@@ -23,7 +24,7 @@ import { runAsFirstOomVictim } from "../adapters/os/oomScore.ts";
 import { paths } from "../adapters/os/paths.ts";
 import { readVolumeMarker } from "../adapters/volume/filesystem.ts";
 import { assertFreeSpace, withWorkFolder } from "../adapters/volume/scratch.ts";
-import { buildBackupKey, parseBackupKey, type BackupInfo } from "../cluster/backupKey.ts";
+import { parseBackupKey, type BackupInfo } from "../cluster/backupKey.ts";
 import type { VolumeMarker } from "../cluster/volumeMarker.ts";
 import { ensureHashableRevision, hashLiveKeys } from "../consistency/liveHash.ts";
 import { buildCopyMetadata } from "./store.ts";

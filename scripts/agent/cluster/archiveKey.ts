@@ -12,7 +12,7 @@
 
 import { memberNamePattern } from "../../../components/contract/names/memberName.ts";
 import { bucketKeys } from "../../../components/contract/names/storage.ts";
-import { zeroPad } from "./backupKey.ts";
+import { zeroPad } from "../../../components/contract/stored/backupKey.ts";
 import type { LogPosition } from "./logPosition.ts";
 
 /** An object of the log archive, as its key describes it. */

@@ -7,7 +7,7 @@
 
 import { memberNamePattern } from "../../../components/contract/names/memberName.ts";
 import { bucketKeys } from "../../../components/contract/names/storage.ts";
-import { zeroPad } from "./backupKey.ts";
+import { zeroPad } from "../../../components/contract/stored/backupKey.ts";
 import { quorumSize } from "./record.ts";
 
 /** A member's report of which leader it followed in one term. */

@@ -11,8 +11,8 @@ import {
 } from "@aws-sdk/client-s3";
 import { z } from "zod";
 import { describeFailedRead } from "../../../components/contract/util/unreadableObject.ts";
-import { memberNamePattern } from "../../../components/contract/names/memberName.ts";
 import { bucketKeys } from "../../../components/contract/names/storage.ts";
+import { splitBackupKey } from "../../../components/contract/stored/backupKey.ts";
 import { parseSanitizedJson } from "../terminal/untrustedText.ts";
 import { UsageError } from "../terminal/errors.ts";
 
@@ -133,24 +133,12 @@ export interface ListedBackup {
   readonly takenAt: string;
 }
 
-const backupKeyPattern = new RegExp(
-  String.raw`^backups/(${memberNamePattern})/(g(\d{6})-t\d{10}-i\d{16})-r(\d{16})-(\d{8}T\d{6}Z)-[0-9a-f]{64}\.db$`,
-);
-
 /** Returns undefined if the S3 key is not that of a backup. */
 export function parseListedBackup(key: string): ListedBackup | undefined {
-  const [, member, position = "", generation, revision, time = ""] =
-    backupKeyPattern.exec(key) ?? [];
-  if (member === undefined) return undefined;
-  const takenAt = time.replace(/^(....)(..)(..T..)(..)/, "$1-$2-$3:$4:");
-  return {
-    key,
-    member,
-    generation: Number(generation),
-    position,
-    revision: Number(revision),
-    takenAt,
-  };
+  const found = splitBackupKey(key);
+  if (found === undefined) return undefined;
+  const { member, rank, position, revision, time } = found;
+  return { key, member, generation: rank.generation, position, revision, takenAt: time };
 }
 
 /** Sorts backups by their position in the raft log, newest first. */

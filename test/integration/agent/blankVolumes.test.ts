@@ -8,13 +8,13 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, afterEach, before, beforeEach, describe, it } from "node:test";
+import { buildBackupKey } from "../../../components/contract/stored/backupKey.ts";
 import { readDatabase } from "../../../scripts/agent/adapters/datadir/database.ts";
 import { uploadLogArchive } from "../../../scripts/agent/archive/upload.ts";
 import {
   type LogArchiveObject,
   parseArchiveKey,
 } from "../../../scripts/agent/cluster/archiveKey.ts";
-import { buildBackupKey } from "../../../scripts/agent/cluster/backupKey.ts";
 import { buildLeaderReportKey } from "../../../scripts/agent/cluster/leaderReports.ts";
 import type { ClusterRecord } from "../../../scripts/agent/cluster/record.ts";
 import {

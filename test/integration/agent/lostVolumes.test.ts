@@ -10,9 +10,9 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "nod
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, afterEach, before, beforeEach, describe, it } from "node:test";
+import { buildBackupKey } from "../../../components/contract/stored/backupKey.ts";
 import { LoopVolumeManager } from "../../../lab/machines/disks.ts";
 import { readDatabase } from "../../../scripts/agent/adapters/datadir/database.ts";
-import { buildBackupKey } from "../../../scripts/agent/cluster/backupKey.ts";
 import type { ClusterRecord } from "../../../scripts/agent/cluster/record.ts";
 import {
   AgentMachine,

@@ -8,6 +8,7 @@ import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { after, before } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
+import { buildBackupKey } from "../../../components/contract/stored/backupKey.ts";
 import type { LogBatchOptions } from "../../../scripts/agent/archive/batchedLog.ts";
 import { recoverFromArchive } from "../../../scripts/agent/archive/replay.ts";
 import { uploadLogArchive } from "../../../scripts/agent/archive/upload.ts";
@@ -15,7 +16,7 @@ import {
   type LogArchiveObject,
   parseArchiveKey,
 } from "../../../scripts/agent/cluster/archiveKey.ts";
-import { type BackupInfo, buildBackupKey } from "../../../scripts/agent/cluster/backupKey.ts";
+import type { BackupInfo } from "../../../scripts/agent/cluster/backupKey.ts";
 import type { BackupCandidate } from "../../../scripts/agent/decisions/facts.ts";
 import { EtcdProcesses, type Member } from "../etcd/etcdProcesses.ts";
 import { poll } from "../poll.ts";

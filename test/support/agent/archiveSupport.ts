@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
+import { buildBackupKey } from "../../../components/contract/stored/backupKey.ts";
 import { readDatabase } from "../../../scripts/agent/adapters/datadir/database.ts";
 import { encodeWalFrame } from "../../../scripts/agent/adapters/datadir/wal/frame.ts";
 import {
@@ -15,11 +16,7 @@ import {
   type LogArchiveObject,
   buildArchiveKey,
 } from "../../../scripts/agent/cluster/archiveKey.ts";
-import {
-  type BackupInfo,
-  buildBackupKey,
-  parseBackupKey,
-} from "../../../scripts/agent/cluster/backupKey.ts";
+import { type BackupInfo, parseBackupKey } from "../../../scripts/agent/cluster/backupKey.ts";
 import { scaleDeadline } from "../deadline.ts";
 import { eventually, until } from "../poll.ts";
 import type { EtcdProcesses, Member } from "../etcd/etcdProcesses.ts";

@@ -1,6 +1,7 @@
 /** Backups for the agent's tests. */
 
-import { buildBackupKey, type BackupInfo } from "../../../scripts/agent/cluster/backupKey.ts";
+import { buildBackupKey } from "../../../components/contract/stored/backupKey.ts";
+import type { BackupInfo } from "../../../scripts/agent/cluster/backupKey.ts";
 
 /** A minute, and a fixed noon, in milliseconds. */
 export const minute = 60_000;

@@ -6,8 +6,9 @@ import { existsSync, mkdirSync, readlinkSync, rmSync, symlinkSync, writeFileSync
 import { join } from "node:path";
 import { it, type TestContext } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
+import { buildBackupKey } from "../../../../components/contract/stored/backupKey.ts";
 import { buildArchiveKey } from "../../../../scripts/agent/cluster/archiveKey.ts";
-import { buildBackupKey, parseBackupKey } from "../../../../scripts/agent/cluster/backupKey.ts";
+import { parseBackupKey } from "../../../../scripts/agent/cluster/backupKey.ts";
 import {
   drillResultSchema,
   hasDrillPassed,

@@ -6,13 +6,13 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 
 import { bucketKeys } from "../../../../components/contract/names/storage.ts";
+import { buildBackupKey } from "../../../../components/contract/stored/backupKey.ts";
 import { readClusterRecord } from "../../../../scripts/agent/adapters/aws/recordStore.ts";
 import { readWal } from "../../../../scripts/agent/adapters/datadir/wal/log.ts";
 import { addArchivedEntries } from "../../../../scripts/agent/archive/download.ts";
 import { listArchiveAfter } from "../../../../scripts/agent/archive/list.ts";
 import { uploadLogArchive } from "../../../../scripts/agent/archive/upload.ts";
 import { findNewestRestorableBackup, listBackups } from "../../../../scripts/agent/backup/store.ts";
-import { buildBackupKey } from "../../../../scripts/agent/cluster/backupKey.ts";
 import { nextAction } from "../../../../scripts/agent/decisions/member/nextAction.ts";
 import { canCheckRecord } from "../../../../scripts/agent/decisions/member/recordCheck.ts";
 import { fakeKeyArn, FakeS3 } from "../../../support/agent/fakeS3.ts";

@@ -1,7 +1,8 @@
 /** Tests when a restore drill is due, and its verdict. */
 
+import { buildBackupKey } from "../../../../../components/contract/stored/backupKey.ts";
 import { getRecordedKeyHash } from "../../../../../scripts/agent/backup/store.ts";
-import { buildBackupKey, type BackupInfo } from "../../../../../scripts/agent/cluster/backupKey.ts";
+import type { BackupInfo } from "../../../../../scripts/agent/cluster/backupKey.ts";
 import type { KeyCountAndHash } from "../../../../../scripts/agent/cluster/memberList.ts";
 import {
   checkDrillMemory,

@@ -1,6 +1,6 @@
 /** Tests that a generation begins above every revision that was handed out before it. */
 
-import { buildBackupKey } from "../../../../../scripts/agent/cluster/backupKey.ts";
+import { buildBackupKey } from "../../../../../components/contract/stored/backupKey.ts";
 import type { LogArchiveObject } from "../../../../../scripts/agent/cluster/archiveKey.ts";
 import type { ClusterRecord } from "../../../../../scripts/agent/cluster/record.ts";
 import type { BackupCandidate } from "../../../../../scripts/agent/decisions/facts.ts";
