@@ -21,6 +21,8 @@ const thinnedBackupVersionDays = 3;
 
 const eventRetentionDays = 90;
 
+const logRetentionDays = 14;
+
 /** `keepDays` is the age at which a backup expires once its member has tagged it for expiry. */
 export function buildBucketLifecycleRules(keepDays: number) {
   return [
@@ -96,6 +98,14 @@ export function buildBucketLifecycleRules(keepDays: number) {
       // The original of an overwritten event is a noncurrent version.
       noncurrentVersionExpiration: { noncurrentDays: eventRetentionDays },
     },
+    {
+      id: "old-logs",
+      status: "Enabled",
+      filter: { prefix: "logs/" },
+      // A rule with `days` also removes a delete marker once its last version is gone.
+      expiration: { days: logRetentionDays },
+      noncurrentVersionExpiration: { noncurrentDays: 1 },
+    },
     // The log archive's per-second objects expire by age alone, because its per-minute objects hold
     // the same entries.
     ...allMemberNames.map((member) => ({
@@ -110,10 +120,10 @@ export function buildBucketLifecycleRules(keepDays: number) {
 
 /**
  * The replica bucket needs its own rules, because S3 replicates tags but not deletions. It holds no
- * reports, events or members' uploads.
+ * reports, events, logs or members' uploads.
  */
 export function buildReplicaLifecycleRules(keepDays: number) {
   return buildBucketLifecycleRules(keepDays).filter(
-    ({ id }) => !/^(superseded-reports|unfinished-sources|old-events)$/.test(id),
+    ({ id }) => !/^(superseded-reports|unfinished-sources|old-events|old-logs)$/.test(id),
   );
 }

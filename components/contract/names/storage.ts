@@ -50,6 +50,8 @@ export const bucketKeys = {
    * may. The dot keeps the notes from being listed as events.
    */
   restoreNotes: "events/operator/.restores/",
+  /** Prefix of the logs from one member's systemd journal. */
+  logs: (member: string) => `logs/${member}/`,
   /** Prefix of the marker objects, `<time>/<name>`, that say when client certificates expire. */
   certificates: "certificates/",
   /** Prefix of one member's backups. */
@@ -78,6 +80,14 @@ export const replicatedKeyPrefixes = {
   record: bucketKeys.record,
   sources: bucketKeys.source(""),
 } as const;
+
+/** Patterns for the objects that can hold clients' keys or values. */
+export const dataKeyPatterns: readonly string[] = [
+  "backups/*",
+  "journal/*",
+  "logs/*",
+  bucketKeys.source("*"),
+];
 
 /** The names of all members that a cluster can ever have. */
 export const allMemberNames: readonly string[] = ["m1", "m2", "m3", "m4", "m5", "m6", "m7"];

@@ -4,7 +4,7 @@
  */
 
 import { buildPhysicalNames } from "../../contract/names/names.ts";
-import { bucketKeys } from "../../contract/names/storage.ts";
+import { bucketKeys, dataKeyPatterns } from "../../contract/names/storage.ts";
 import { ownerTagKeys } from "../../contract/names/tags.ts";
 import {
   buildPolicyDocument,
@@ -331,7 +331,7 @@ export function buildPreviewPolicy(scope: DeployScope): PolicyDocument {
       Sid: "NeverReadData",
       Effect: "Deny",
       Action: "s3:GetObject*",
-      Resource: listObjectArns(scope, ["backups/*", "journal/*", bucketKeys.source("*")]),
+      Resource: listObjectArns(scope, dataKeyPatterns),
     },
   );
 }

@@ -54,6 +54,7 @@ function buildMemberBucketStatements(scope: MemberPolicyScope): PolicyStatement[
     objectArn(bucketKeys.firstUse(member, "*")),
     objectArn(`${bucketKeys.backups(member)}*`),
     objectArn(`${bucketKeys.events(member)}*`),
+    objectArn(`${bucketKeys.logs(member)}*`),
     ...(scope.journal === true ? [objectArn(`${bucketKeys.journal(member)}*`)] : []),
   ];
   return [

@@ -5,7 +5,7 @@
 
 import { cliEventWriter } from "../../contract/stored/events.ts";
 import { buildPhysicalNames } from "../../contract/names/names.ts";
-import { bucketKeys, thinnedBackupTag } from "../../contract/names/storage.ts";
+import { bucketKeys, dataKeyPatterns, thinnedBackupTag } from "../../contract/names/storage.ts";
 import { formatAbandonedVolumeTag, ownerTagKeys } from "../../contract/names/tags.ts";
 import {
   buildPolicyDocument,
@@ -142,7 +142,7 @@ export function buildOperatorPolicy(scope: PeoplePolicyScope): PolicyDocument {
       Sid: "ReadBackups",
       Effect: "Allow",
       Action: "s3:GetObject",
-      Resource: [objectArn("backups/*"), objectArn("journal/*"), objectArn(bucketKeys.source("*"))],
+      Resource: dataKeyPatterns.map(objectArn),
     },
     {
       Sid: "RecordCommandsAndImport",

@@ -20,9 +20,9 @@ import { terminateThisMachine } from "../rollout/replaceMachine.ts";
 let tagRequestedAtMs = 0;
 
 /** Terminates the machine without an OS shutdown, which would block on the hanging volume. */
-export async function terminateHungMachine(machine: Machine): Promise<void> {
+export async function terminateHungMachine(machine: Machine, volumeId: string): Promise<void> {
   await withFailpoints("hang:terminate", () =>
-    terminateThisMachine(machine, { SkipOsShutdown: true }),
+    terminateThisMachine(machine, `volume ${volumeId} hangs`, { SkipOsShutdown: true }),
   );
 }
 
@@ -51,7 +51,7 @@ export async function finishAbandoningVolume(machine: Machine): Promise<boolean>
   const history = await readHangHistory(machine, volumeId);
   const wasTagged = tagged !== undefined;
   const next = planAbandonResume({ ...history, wasTagged, requestSecondsAgo });
-  if (next === "terminate") await terminateHungMachine(machine);
+  if (next === "terminate") await terminateHungMachine(machine, volumeId);
   if (next === "done") await rm(paths.abandoning);
   return wasTagged || history.isAbandoned;
 }

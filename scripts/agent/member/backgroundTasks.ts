@@ -4,6 +4,7 @@ import { createPreloadTick } from "../adapters/etcd/preloadRequests.ts";
 import { configureCloudInit } from "../adapters/machine/cloudInit.ts";
 import { loadCachedApprovedState, type Machine } from "../adapters/machine/desiredState.ts";
 import { uploadSpooledEvents } from "../adapters/machine/eventUpload.ts";
+import { logUploadIntervalMs, tickLogUpload } from "../adapters/machine/logUpload.ts";
 import { applyRevokedClients } from "../adapters/machine/revokedClients.ts";
 import { createLoginsTick } from "../adapters/machine/sshd.ts";
 import type { LogArchiver } from "../archive/logArchiver.ts";
@@ -39,6 +40,7 @@ export function listBackgroundTasks(
   return [
     ["watch the volume", "booted", 0, 5000, () => probeVolumeOnce(machine)],
     ["upload events", "booted", 3000, 3000, () => uploadSpooledEvents(machine)],
+    ["upload logs", "booted", 10_000, logUploadIntervalMs, () => tickLogUpload(machine), "logOnce"],
     ["update the SSH keys", "booted", 0, 60_000, createLoginsTick(machine)],
     ["configure cloud-init", "booted", 0, 600_000, configureCloudInit, "logOnce"],
     ["send clients to the other members", "etcdStarted", 500, 500, () => noSpace.redirectClients()],

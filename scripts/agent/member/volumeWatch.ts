@@ -128,6 +128,6 @@ async function handleVolumeHang(
   logLine(text);
   recordEvent("volume", text);
   if (action === "abandon" && !history.isAbandoned) await abandonVolume(machine, volumeId);
-  else await terminateHungMachine(machine);
+  else await terminateHungMachine(machine, volumeId);
   return action;
 }

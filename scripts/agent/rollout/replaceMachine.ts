@@ -29,7 +29,9 @@ import { hasLeftLoadBalancer, rejoinLoadBalancer } from "./balancer.ts";
 import { takeLockForNextMachine, type UpdateBlocked } from "./updateLock.ts";
 import { takeOutOfService } from "./outOfService.ts";
 import type { RosterMember } from "../cluster/record.ts";
+import { recordEventIfChanged } from "../adapters/machine/eventSpool.ts";
 import { flushEvents } from "../adapters/machine/eventUpload.ts";
+import { flushLogs } from "../adapters/machine/logUpload.ts";
 
 /**
  * Seconds for which a machine that is about to shut down waits for another member's turn to end.
@@ -142,7 +144,7 @@ export async function drainAndTerminate(
   if (outcome.kind === "wait") return postponeTermination(outcome.needs);
   await withFailpoints("leave:unmount", unmountDataVolume);
   await detachDataVolume(machine, config);
-  await withFailpoints("leave:terminate", () => terminateThisMachine(machine));
+  await withFailpoints("leave:terminate", () => terminateThisMachine(machine, because));
 }
 
 /**
@@ -205,11 +207,16 @@ async function detachDataVolume({ clients }: Machine, config: MemberConfig): Pro
 /** Terminates this EC2 instance; its Auto Scaling group launches a replacement. */
 export async function terminateThisMachine(
   machine: Machine,
+  because: string,
   how: { readonly SkipOsShutdown?: true } = {},
 ): Promise<void> {
   const { clients } = machine;
-  await flushEvents(machine);
+  const id = await readInstanceId();
+  const text = `its agent terminates ${id}: ${because}`;
+  logLine(text);
+  await recordEventIfChanged("termination", ["machine", text]);
+  await Promise.all([flushEvents(machine), flushLogs(machine)]);
   const { TerminateInstancesCommand } = await import("../adapters/aws/sdk/ec2.ts");
   const ec2 = await clients.ec2();
-  await ec2.send(new TerminateInstancesCommand({ ...how, InstanceIds: [await readInstanceId()] }));
+  await ec2.send(new TerminateInstancesCommand({ ...how, InstanceIds: [id] }));
 }

@@ -37,8 +37,8 @@ export const usdPerMonth = {
   alarm: 0.1,
   // No source.
   dashboard: 3,
-  // An idle agent makes 17 calls a minute: 4 S3 puts and lists, 12 gets, one to CloudWatch (counted
-  // in the lab). A follower adds 2 lists to watch the log archive. S3 makes up to 16 to KMS. Only
+  // An idle agent makes 18 calls a minute: 5 S3 puts and lists, 12 gets, one to CloudWatch (counted
+  // in the lab). A follower adds 2 lists to watch the log archive. S3 makes up to 17 to KMS. Only
   // KMS's price has a source for this region.
-  agentRequests: 4,
+  agentRequests: 4.4,
 } as const;

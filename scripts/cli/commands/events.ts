@@ -1,8 +1,15 @@
 /** `events`: lists the cluster's events, such as elections, replacements and restores. */
 
+import { errorMessage } from "../../../components/contract/util/errorMessage.ts";
 import { createS3Client } from "../aws/bucketClient.ts";
-import { readClusterEvents } from "../aws/events.ts";
-import { requireBackupBucket, getClusterName, readStackOutputs } from "../stack/outputs.ts";
+import { readClusterEvents, type EventWithAuthor } from "../aws/events.ts";
+import { readTerminations } from "../aws/terminations.ts";
+import {
+  type StackMember,
+  requireBackupBucket,
+  getClusterName,
+  readStackOutputs,
+} from "../stack/outputs.ts";
 import { exitCodes, printResult, printJson, printProgress } from "../terminal/output.ts";
 import { progressReporter } from "../terminal/progress.ts";
 import { formatTable } from "../terminal/table.ts";
@@ -23,9 +30,20 @@ const outcomeLabels = new Map([
 export async function runEventsCommand(options: EventsCommandOptions): Promise<number> {
   const { since, until } = parseTimeRangeOptions(options);
   const stack = await readStackOutputs();
-  const found = await progressReporter.during("reading the bucket", async () =>
-    readClusterEvents(createS3Client(), requireBackupBucket(stack), since, until),
+  const failures = new Set<string>();
+  const askAutoScaling = async (member: StackMember): Promise<EventWithAuthor[]> =>
+    readTerminations(member, since, until).catch((error: unknown) => {
+      failures.add(`Auto Scaling did not say why machines ended: ${errorMessage(error)}`);
+      return [];
+    });
+  const [stored, ...ended] = await progressReporter.during("reading the bucket", async () =>
+    Promise.all([
+      readClusterEvents(createS3Client(), requireBackupBucket(stack), since, until),
+      ...stack.members.map(askAutoScaling),
+    ]),
   );
+  const events = [...stored.events, ...ended.flat()].sort((a, b) => a.at - b.at);
+  const found = { events, problems: [...stored.problems, ...failures] };
   const rows = found.events.map(({ at, by, kind, text, outcome }) => [
     new Date(at).toISOString().replace(/\.\d+/, ""),
     by,

@@ -1,34 +1,47 @@
-/** `logs`: shows a member's systemd journal. */
+/** `logs`: shows a member's systemd journal, after the stored logs that are older. */
 
+import { createReadStream } from "node:fs";
+import { join } from "node:path";
+import { createInterface } from "node:readline";
+import { encodeRemoteCommand, journalArgv } from "../../../components/contract/api/agentWire.ts";
+import * as logs from "../../../components/contract/stored/memberLogs.ts";
+import { errorMessage } from "../../../components/contract/util/errorMessage.ts";
 import { UsageError } from "../terminal/errors.ts";
 import { resolveMemberOrLeader } from "../status/leader.ts";
-import { printProgress } from "../terminal/output.ts";
-import { InvalidTimeError, parseTimeOption, parseTimeRangeOptions } from "../terminal/time.ts";
-import { encodeRemoteCommand, journalArgv } from "../../../components/contract/api/agentWire.ts";
-import { openCluster } from "../remote/openCluster.ts";
+import { queryGroupInstance } from "../status/members.ts";
+import { formatStoredLogs, type LogQuery } from "../terminal/logTimeline.ts";
+import { exitCodes, printProgress, streamResult } from "../terminal/output.ts";
+import { progressReporter } from "../terminal/progress.ts";
+import { formatTimeAgo } from "../terminal/table.ts";
+import {
+  InvalidTimeError,
+  parseTimeOption,
+  parseTimeRangeOptions,
+  processStartedAt,
+  resolveTimeAt,
+} from "../terminal/time.ts";
+import { escapeControlCharacters } from "../terminal/untrustedText.ts";
+import { SshSession, sshFailureExitCode } from "../remote/sshSession.ts";
+import { hasSshAccess, readStackOutputs, requireMember } from "../stack/outputs.ts";
 
-/** The systemd units in a member's journal, by the names that `--unit` takes. */
-const systemdUnitsByAlias = new Map([
-  ["etcd", "etcd.service"],
-  ["agent", "agent-boot.service"],
-  ["upkeep", "etcd-upkeep.service"],
-  ["volume", "var-lib-etcd.mount"],
-  ["boot", "cloud-final.service"],
-  ["script", "boot-script.service"],
-]);
-
-/** Builds journalctl's `--unit` options from short or full unit names; the default is all units. */
-export function buildJournalUnitFlags(list = [...systemdUnitsByAlias.keys()].join()): string[] {
+/** Parses short or full unit names into aliases; the default is all but the kernel. */
+export function parseUnitAliases(list = [...logs.systemdUnitsByAlias.keys()].join()): string[] {
   return list.split(",").map((typed) => {
     const name = typed.trim().toLowerCase();
-    const unit =
-      systemdUnitsByAlias.get(name) ??
-      [...systemdUnitsByAlias.values()].find((each) => [name, `${name}.service`].includes(each));
-    if (unit !== undefined) return `--unit=${unit}`;
-    throw new UsageError(
-      `--unit ${typed}: expected one of ${[...systemdUnitsByAlias.keys()].join(", ")}`,
+    const alias = logs.allLogUnits.find((each) =>
+      [each, logs.systemdUnitsByAlias.get(each)].some(
+        (it) => it === name || it === `${name}.service`,
+      ),
     );
+    if (alias !== undefined) return alias;
+    throw new UsageError(`--unit ${typed}: expected one of ${logs.allLogUnits.join(", ")}`);
   });
+}
+
+/** Builds journalctl's arguments for units. A viewer may send only `--unit`. */
+export function buildJournalUnitFlags(aliases: readonly string[] = parseUnitAliases()): string[] {
+  if (aliases.includes("kernel")) return logs.buildJournalMatches(aliases);
+  return aliases.map((alias) => `--unit=${logs.systemdUnitsByAlias.get(alias) ?? ""}`);
 }
 
 export interface LogsCommandOptions {
@@ -48,7 +61,9 @@ export function buildJournalTimeFlags(
     if (given.since !== undefined) parseTimeOption("--since", given.since);
   } catch (error) {
     if (error instanceof InvalidTimeError) throw error;
-    printProgress(`--since ${given.since ?? ""} is passed to journalctl, whose time zone is UTC`);
+    printProgress(
+      `--since ${given.since ?? ""} is passed to journalctl, whose time zone is UTC; for stored logs too, give a duration, or a time with its zone`,
+    );
     return [`--since=${given.since ?? ""}`, ...buildJournalTimeFlags({ until: given.until })];
   }
   const { since, until } = parseTimeRangeOptions(given);
@@ -58,21 +73,75 @@ export function buildJournalTimeFlags(
   ];
 }
 
+/** Counts the entries in journalctl's output, and finds the time of the first. */
+async function surveyJournal(file: string): Promise<{ count: number; firstAt: number }> {
+  let [count, firstAt] = [0, Infinity];
+  for await (const line of createInterface({ input: createReadStream(file) }))
+    if (/^\d{4}-/.test(line) && count++ === 0) firstAt = Date.parse(line.split(" ", 1).join()) || 0;
+  return { count, firstAt };
+}
+
+/** Prints the stored logs, or a note why not. Returns whether the bucket has any for the period. */
+async function printStoredLogs(bucket: string, member: string, query: LogQuery): Promise<boolean> {
+  try {
+    const { listLogObjects } = await import("../aws/storedLogs.ts");
+    const objects = await listLogObjects(bucket, member, query);
+    await streamResult(formatStoredLogs(objects, query));
+    const end = Math.min(objects.at(-1)?.until ?? 0, query.until);
+    if (end === 0 && query.live?.hasLines !== true)
+      printProgress(`the bucket has no logs of ${member} for this period`);
+    else if (query.live === undefined)
+      printProgress(
+        `without SSH to ${member}, these are the stored logs; they end ${formatTimeAgo(end, Date.now())}`,
+      );
+    return end > 0;
+  } catch (error) {
+    printProgress(`stored logs, such as earlier machines', are left out: ${errorMessage(error)}`);
+    return false;
+  }
+}
+
 export async function runLogsCommand(member: string, values: LogsCommandOptions): Promise<number> {
   if (!/^([1-9]\d{0,6}|all)$/.test(values.lines)) {
     throw new UsageError(`--lines ${values.lines} is neither a number nor "all"`);
   }
   const period = buildJournalTimeFlags(values);
-  const unitOptions = buildJournalUnitFlags(values.unit);
-  const { stack, session } = await openCluster("viewer");
+  const units = parseUnitAliases(values.unit);
+  const stack = await readStackOutputs();
+  const since = values.since === undefined ? 0 : resolveTimeAt(values.since, processStartedAt);
+  const until = Math.min(processStartedAt, parseTimeOption("--until", values.until ?? "now")) + 1;
+  const bucket = values.follow || since === undefined ? undefined : stack.backupBucket;
+  const maxLines = values.lines === "all" ? Infinity : Number(values.lines);
+  const printStored = async (name: string, changes?: Partial<LogQuery>): Promise<boolean> =>
+    bucket !== undefined &&
+    progressReporter.during("reading the bucket", async () =>
+      printStoredLogs(bucket, name, { since: since ?? 0, until, units, maxLines, ...changes }),
+    );
+  const needsSsh = hasSshAccess(stack) || member.toLowerCase() === "leader";
+  if (!needsSsh && (await printStored(requireMember(stack, member).name))) return exitCodes.ok;
+
+  const session = new SshSession(stack, units.includes("kernel") ? "admin" : "viewer");
   const name = await resolveMemberOrLeader(session, stack, member);
   if (name !== member.toLowerCase()) printProgress(`${name} is the leader`);
-  const command = [
-    ...journalArgv,
-    `--lines=${values.lines}`,
-    ...unitOptions,
-    ...period,
-    ...(values.follow ? ["--follow"] : []),
-  ];
-  return session.interactive(name, encodeRemoteCommand(command, { root: true }), "printable");
+  const flags = [`--lines=${values.lines}`, ...buildJournalUnitFlags(units), ...period];
+  const argv = [...journalArgv, ...flags, ...(values.follow ? ["--follow"] : [])];
+  const command = encodeRemoteCommand(argv, { root: true });
+  if (bucket === undefined) return session.interactive(name, command, "printable");
+
+  // The journal waits in a file, because its first line and its length decide what precedes it.
+  const file = join(session.folder, "journal");
+  const readJournal = async (): Promise<number> => session.interactive(name, command, { file });
+  const code = await progressReporter.during(`reading ${name}'s journal`, readJournal);
+  if (code === sshFailureExitCode && !session.hasLoggedIn(name))
+    return (await printStored(name)) ? exitCodes.ok : code;
+  const { count, firstAt } = await surveyJournal(file);
+  if (code === 0 && count < maxLines) {
+    const { instanceId } = await queryGroupInstance(requireMember(stack, name).groupName);
+    const live = { machine: instanceId ?? "that runs now", hasLines: count > 0 };
+    const older = { until: Math.min(until, firstAt), maxLines: maxLines - count, live };
+    // Without entries, the file says only that there are none.
+    if ((await printStored(name, older)) && count === 0) return code;
+  }
+  await streamResult(createReadStream(file, "utf8").map(escapeControlCharacters));
+  return code;
 }

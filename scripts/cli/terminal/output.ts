@@ -11,6 +11,15 @@ export function printResult(text: string): void {
   process.stdout.write(`${text}\n`);
 }
 
+/** Prints a long result in parts, no faster than standard output takes them. */
+export async function streamResult(parts: AsyncIterable<string>): Promise<void> {
+  for await (const part of parts) {
+    if (part === "") continue;
+    progressReporter.clear();
+    await new Promise((resolve) => process.stdout.write(part, resolve));
+  }
+}
+
 /** Prints a result as JSON. Pass etcd keys and values as Buffers: see `formatTerminalSafeJson`. */
 export function printJson(value: unknown): void {
   printResult(formatTerminalSafeJson(value));

@@ -24,7 +24,7 @@ import { readEtcdStarts, readOutputs, runFrom, type ShopOutputs } from "./people
 import { holdWatches } from "./people/watches.ts";
 import { startWriter } from "./people/writer.ts";
 
-const release = { commit: "ef98a783", version: "0.3.0", etcdVersion: "3.7.4" } as const;
+const release = { commit: "ad8460f0", version: "0.4.0", etcdVersion: "3.7.4" } as const;
 
 /** The project has the checkout's name, and the lab already has that project's stack `dev`. */
 const stackName = "upgrade";
@@ -111,6 +111,8 @@ async function assertCommandWorks(stack: ExampleStack, folder: string, version: 
   assert.equal(await operate(`etcdctl put /command ${version}`), "OK");
   assert.equal(await operate("etcdctl get /command --print-value-only"), version);
   assert.match(await operate("backup create"), /^backups\/\S+$/);
+  assert.match(await operate("logs m1 --unit etcd --lines 1"), / etcd\[\d+\]: /);
+  assert.match(await operate("events"), / operator +command +backup create, by /);
   const verify = [join(folder, commandPath), "--stack", stackName, "verify"];
   const place = { cwd: stack.folder, env: stack.environment, timeoutSeconds: 120 };
   assert.match((await must("node", verify, place)).stdout, /^all 3 members verified$/m);
@@ -215,6 +217,10 @@ example(
     // A new machine has only what the bucket holds after the upgrade.
     const replaced = await runAsOperator(stack, earlier, "replace m2 --confirm etcd-dev");
     assert.match(replaced, /^m2: verified on i-/);
+    assert.match(
+      await runAsOperator(stack, current, "logs m2 --unit agent --lines all"),
+      /: its agent terminates i-\w+: [^]*\n-- Machine i-\w+ --\n/,
+    );
     assert.deepEqual(await listAccepting(), []);
     const value = await runAsOperator(
       stack,

@@ -40,6 +40,18 @@ interface Intended {
 const changesByLastRelease: Readonly<Record<string, readonly Intended[]>> = {
   ad8460f: [
     {
+      op: "update",
+      type: "aws:iam/rolePolicy:RolePolicy",
+      names: /^etcd-m[123]/,
+      only: ["policy"],
+      reason: "members store their logs",
+    },
+    {
+      op: "update",
+      type: "aws:s3/bucketLifecycleConfiguration:BucketLifecycleConfiguration",
+      reason: "stored logs expire",
+    },
+    {
       op: "replace",
       type: "command:remote:Command",
       names: /^etcd-resize$/,

@@ -15,6 +15,7 @@ export function provideClients({ s3, uploads, ec2, ssm, cloudWatch }: TestClient
       client ? Promise.resolve(client) : Promise.reject(new Error("the test has no such client"));
   return {
     s3: provide(s3),
+    s3WithoutRetries: provide(s3),
     uploads: provide(uploads),
     ec2: provide(ec2),
     ssm: provide(ssm),

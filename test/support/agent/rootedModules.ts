@@ -12,6 +12,7 @@ export * from "../../../scripts/agent/adapters/machine/artifacts.ts";
 export * from "../../../scripts/agent/adapters/machine/desiredState.ts";
 export * from "../../../scripts/agent/adapters/machine/eventSpool.ts";
 export * from "../../../scripts/agent/adapters/machine/eventUpload.ts";
+export * from "../../../scripts/agent/adapters/machine/logUpload.ts";
 export * from "../../../scripts/agent/adapters/machine/revokedClients.ts";
 export * from "../../../scripts/agent/adapters/machine/tlsFiles.ts";
 export * from "../../../scripts/agent/adapters/os/lock.ts";

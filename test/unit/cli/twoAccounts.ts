@@ -46,7 +46,10 @@ export async function startShell() {
   const requests: { service: string; action: string; url: string; body: string }[] = [];
   const objects = new Map<string, string>();
   const results = new Map<string, string>();
-  const replies = new Map<string, (request: IncomingMessage, body: string) => [number, string]>();
+  const replies = new Map<
+    string,
+    (request: IncomingMessage, body: string) => [number, string | Buffer]
+  >();
   const server = createServer((request, response) => {
     void text(request).then((body) => {
       const [, key = "", region, service = ""] =

@@ -74,6 +74,9 @@ const rows: [allowed: string, action: string, resource: string, context?: Contex
   [operator, "s3:GetObject", object("backups/imported/files/a")],
   [operator, "s3:GetObject", object("journal/m1/recent/g1.log")],
   [operator, "s3:GetObject", object(`control/sources/${"a".repeat(64)}`)],
+  [operator, "s3:GetObject", object("logs/m1/1.gz")],
+  [operator, "kms:Decrypt", keyArn, viaS3("logs/m1/1.gz")],
+  [nobody, "s3:PutObject", object("logs/m1/1.gz")],
   [operator, "s3:PutObject", object("events/operator/1.json")],
   [operator, "s3:PutObject", object("backups/imported/files/a")],
   [operator, "s3:PutObject", object("backups/imported/uid/control/cluster.json")],
@@ -135,6 +138,16 @@ test("no machine can write, tag or delete the description", async () => {
   expect(await ask("s3:PutObject", "description.json", { "s3:if-match": "a" })).toBe(nobody);
   expect(await ask("s3:PutObjectTagging", "description.json", expire("yes"))).toBe(nobody);
   expect(await ask("s3:DeleteObject", "description.json")).toBe(nobody);
+});
+
+test("a member creates its own logs, and neither overwrites nor reads any", async () => {
+  const ask = async (action: string, name: string, context?: Context) =>
+    listAllowed({ member, bastion }, action, object(name), context);
+  const create = { "s3:if-none-match": "*", "s3:ObjectCreationOperation": "true" };
+  expect(await ask("s3:PutObject", "logs/m1/1.gz", create)).toBe("member");
+  expect(await ask("s3:PutObject", "logs/m2/1.gz", create)).toBe(nobody);
+  expect(await ask("s3:PutObject", "logs/m1/1.gz")).toBe(nobody);
+  expect(await ask("s3:GetObject", "logs/m1/1.gz")).toBe(nobody);
 });
 
 test("beyond listing and describing, a viewer reads only objects, the topic, metrics and the dashboard", () => {

@@ -59,6 +59,7 @@ export function declarePayloadHash(value: string) {
 /** Creates the clients of one region. `uploads` is an S3 client with longer timeouts. */
 export function createAwsClients(region: string): {
   readonly s3: () => Promise<S3Client>;
+  readonly s3WithoutRetries: () => Promise<S3Client>;
   readonly uploads: () => Promise<S3Client>;
   readonly ec2: () => Promise<EC2Client>;
   readonly ssm: () => Promise<SSMClient>;
@@ -89,6 +90,7 @@ export function createAwsClients(region: string): {
   const completions = s3(multipartUploadTimeouts, 10);
   return {
     s3: s3({}),
+    s3WithoutRetries: s3({}, 1),
     uploads: memoizeAsync(async () => {
       const { CompleteMultipartUploadCommand } = await import("./sdk/s3Upload.ts");
       // Many attempts, because one part that fails for good costs the whole upload.

@@ -260,9 +260,14 @@ export class Bucket implements ObjectStore {
   }
 
   /** Creates an object from memory; "refused" if there is one already. */
-  async create(key: string, bytes: Buffer, sha256: string): Promise<"done" | "refused"> {
+  async create(
+    key: string,
+    bytes: Buffer,
+    sha256: string,
+    client: "s3" | "s3WithoutRetries" = "s3",
+  ): Promise<"done" | "refused"> {
     const { PutObjectCommand } = await import("./sdk/s3.ts");
-    const s3 = await this.#clients.s3();
+    const s3 = await this.#clients[client]();
     try {
       await this.#tagged((tags) => {
         const put = new PutObjectCommand({

@@ -1,6 +1,7 @@
 /** Finds out which machine this is, and which desired state its member should have. */
 
 import { createHash } from "node:crypto";
+import { existsSync } from "node:fs";
 
 import {
   parseMemberConfig,
@@ -114,6 +115,13 @@ export async function loadDesiredState(machine: Machine, sha256: string): Promis
 function applyBucketTagsAndKey({ bucket }: Machine, { config }: DesiredState): void {
   bucket.tags = config.objectTags ?? {};
   bucket.keyArn = config.volume.kmsKeyArn;
+}
+
+/** Sets the tags and the key for an upload that may precede the main loop's first round. Never throws. */
+export async function applyCachedTagsAndKey(machine: Machine): Promise<void> {
+  if (machine.bucket.keyArn !== undefined || !existsSync(paths.approved)) return;
+  const desired = await loadCachedApprovedState(machine).catch(() => undefined);
+  if (desired !== undefined) applyBucketTagsAndKey(machine, desired);
 }
 
 /**

@@ -13,7 +13,7 @@ import { paths } from "../os/paths.ts";
 import { capEventsPerUpload, takeUploadToken } from "../../cluster/eventRate.ts";
 
 /** The longest that a terminating machine waits for the last upload. */
-const flushTimeoutMs = 3000;
+export const flushTimeoutMs = 3000;
 
 let eventUploadQueue: Promise<void> = Promise.resolve();
 

@@ -106,6 +106,8 @@ export const paths = {
   /** The last event on each topic, and the state of the upload rate limit. */
   lastEvent: (topic: string) => `${agentRootFolder}/run/etcd-cluster/events/${topic}`,
   eventsPaid: `${agentRootFolder}/run/etcd-cluster/events/paid`,
+  /** How far the logs are uploaded. Not under /run, so that uploads continue after a reboot. */
+  logsStoredUntil: `${agentRootFolder}/var/cache/etcd-cluster/logs-stored-until`,
   /** etcd's latest crashes, and systemd's ids of the runs that the agent has killed. */
   crashes: `${agentRootFolder}/run/etcd-cluster/crashes.json`,
   killedRuns: `${agentRootFolder}/run/etcd-cluster/killed-runs`,

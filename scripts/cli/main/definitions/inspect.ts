@@ -94,7 +94,7 @@ export function addInspectCommands(program: Command): void {
     readOnly: true,
     summary: "list the cluster's events",
     description:
-      "Lists elections, why an agent moved the leader, defragmentations, waits, replacements, roll calls, restores, etcd's alarms, changes, and who ran which command, oldest first. It reads the bucket, so it needs neither SSH nor a running member. Events are kept for 90 days.",
+      "Lists elections, why an agent moved the leader, defragmentations, waits, why a machine ended, roll calls, restores, etcd's alarms, changes, and who ran which command, oldest first. It reads the bucket and Auto Scaling's history, so it needs neither SSH nor a running member. Events are kept for 90 days.",
     examples: ["events", "events --since 7d --json"],
   })
     .addOption(createTimeOption("--since", "start of the period").default("24h"))
@@ -126,20 +126,20 @@ export function addInspectCommands(program: Command): void {
 
   defineClusterCommand(program, "logs <member>", {
     readOnly: true,
-    summary: "show a member's systemd journal",
+    summary: "show a member's logs, also those of its earlier machines",
     description:
-      "Shows a member's journal: etcd, the agent, its upkeep (backups and drills), the volume, the first boot. `leader` stands for the current leader.",
+      "Shows a member's journal: etcd, the agent, its upkeep (backups and drills), the volume, the first boot. Older lines come from the bucket, which keeps them for 14 days; without SSH, all lines do. `leader` stands for the current leader.",
     examples: ["logs m1", "logs leader --unit agent", "logs m2 --since 15m --follow"],
   })
     .option(
       "-u, --unit <names>",
-      "only etcd, agent, upkeep, volume, boot or script; separate several with commas",
+      "only etcd, agent, upkeep, volume, boot, script or kernel (its warnings, not shown otherwise); separate several with commas",
       (names: string, earlier?: string) => (earlier === undefined ? names : `${earlier},${names}`),
     )
     .option("-n, --lines <n>", 'the number of lines to show, or "all"', "300")
     .addOption(createTimeOption("--since", "start of the period"))
     .addOption(createTimeOption("--until", "end of the period"))
-    .option("-f, --follow", "keep showing new lines", false)
+    .option("-f, --follow", "keep showing new lines; reads only the machine's journal", false)
     .action(
       withExitCode(async (member: string, options: LogsCommandOptions) =>
         (await import("../../commands/logs.ts")).runLogsCommand(member, options),

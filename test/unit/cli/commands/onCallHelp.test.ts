@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { formatAlarmTable as describeAlarms } from "../../../../scripts/cli/commands/alarms.ts";
-import { buildJournalUnitFlags } from "../../../../scripts/cli/commands/logs.ts";
+import { buildJournalUnitFlags, parseUnitAliases } from "../../../../scripts/cli/commands/logs.ts";
 import {
   loadManualSections,
   formatRunbookList,
@@ -57,14 +57,14 @@ test("a raised alarm points to commands, not to files of the checkout", () => {
 
 test("logs shows all units, or the named ones", () => {
   assert.equal(buildJournalUnitFlags().length, 6);
-  assert.deepEqual(buildJournalUnitFlags("Agent, etcd.service,etcd-upkeep"), [
+  assert.deepEqual(buildJournalUnitFlags(parseUnitAliases("Agent, etcd.service,etcd-upkeep")), [
     "--unit=agent-boot.service",
     "--unit=etcd.service",
     "--unit=etcd-upkeep.service",
   ]);
   for (const typed of ["sshd", ""]) {
     assert.throws(
-      () => buildJournalUnitFlags(typed),
+      () => parseUnitAliases(typed),
       /expected one of etcd, agent, upkeep, volume, boot/,
     );
   }

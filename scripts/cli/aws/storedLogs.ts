@@ -1,0 +1,54 @@
+/** Reads a member's logs from the bucket. The member wrote them, so their size is checked. */
+
+import { gunzipSync } from "node:zlib";
+import { paginateListObjectsV2 } from "@aws-sdk/client-s3";
+import { bucketKeys } from "../../../components/contract/names/storage.ts";
+import * as logs from "../../../components/contract/stored/memberLogs.ts";
+import { getHttpStatus } from "../../../components/contract/util/httpStatus.ts";
+import { describeFailedRead } from "../../../components/contract/util/unreadableObject.ts";
+import type { LogObject } from "../terminal/logTimeline.ts";
+import { createS3Client } from "./bucketClient.ts";
+import { getAwsApiConfig, signInEarlyForMfa } from "./credentials.ts";
+
+/** Fourteen days have about 20,000 objects. */
+const maxListedObjects = 100_000;
+
+/** Lists the objects that overlap a period, oldest first. */
+export async function listLogObjects(
+  Bucket: string,
+  member: string,
+  { since, until }: logs.LogPeriod,
+): Promise<LogObject[]> {
+  await signInEarlyForMfa();
+  const client = createS3Client(getAwsApiConfig("quick"));
+  const download = async (Key: string): Promise<string | Error> => {
+    try {
+      const Range = `bytes=0-${logs.maxLogUploadBytes}`;
+      const body = await (
+        await client.getObject({ Bucket, Key, Range })
+      ).Body?.transformToByteArray();
+      return gunzipSync(body ?? "", { maxOutputLength: logs.maxLogUploadBytes }).toString();
+    } catch (error) {
+      const failure = new Error(describeFailedRead(Bucket, Key, error), { cause: error });
+      const { name, code = "" } = error as NodeJS.ErrnoException;
+      const isBadContent = /^(Z_|ERR_BUFFER_TOO_LARGE)/.test(code) || name === "InvalidObjectState";
+      if (isBadContent || [400, 404, 416].includes(getHttpStatus(error) ?? 0)) return failure;
+      throw failure;
+    }
+  };
+  const Prefix = bucketKeys.logs(member);
+  const range = { Bucket, Prefix, StartAfter: logs.buildLogKeyPrefix(member, since + 1) };
+  const objects: LogObject[] = [];
+  let listed = 0;
+  for await (const { Contents = [] } of paginateListObjectsV2({ client }, range)) {
+    for (const { Key = "" } of Contents) {
+      if (++listed > maxListedObjects)
+        throw new Error(`${Prefix} has over ${maxListedObjects} objects: give a later --since`);
+      const name = logs.parseLogKey(Key);
+      if (name && name.since < until)
+        objects.push({ ...name, download: async () => download(Key) });
+      if (name && name.until >= until) return objects;
+    }
+  }
+  return objects;
+}

@@ -1,0 +1,235 @@
+/** Tests `logs` and `events` with the real command, a scripted member and a bucket. */
+
+import assert from "node:assert/strict";
+import { writeFileSync } from "node:fs";
+import { after, beforeEach, test } from "node:test";
+import { gzipSync } from "node:zlib";
+import { execa } from "execa";
+import {
+  buildLogKey,
+  maxLogUploadBytes,
+} from "../../../../components/contract/stored/memberLogs.ts";
+import { buildStateWithOutputs, hostKey, outputs } from "../../../support/operatorStack.ts";
+import { shippedCommand } from "../../../support/shippedCommand.ts";
+import { member } from "../outcomes.ts";
+import { staging, startShell } from "../twoAccounts.ts";
+
+const shell = await startShell();
+const bucket = `dev-${staging}-eu-central-1`;
+const objects = new Map<string, Buffer>();
+const denied: [number, string] = [403, "<Error><Code>AccessDenied</Code></Error>"];
+const [old, current] = ["i-0000000a", "i-0000000b"];
+
+/** Times count in seconds from 03:00. */
+const ms = (second: number) => Date.parse("2026-01-02T03:00:00Z") + 1000 * second;
+const time = (second: number) => new Date(ms(second)).toISOString().replace(".000Z", "+00:00");
+const shown = (second: number) => `${time(second)} host line ${second}`;
+const gap = (from: number, to: number) =>
+  `-- No logs are stored from ${time(from)} to ${time(to)} --`;
+const machine = (id: string) => `-- Machine ${id} --`;
+
+/** Lines at even seconds are etcd's, the others the agent's. */
+function store(instanceId: string, from: number, to: number, seconds: number[], body?: Buffer) {
+  const unitAt = (second: number) => (second % 2 === 0 ? "etcd" : "agent");
+  const units = [...new Set(seconds.map(unitAt))];
+  const text = seconds.map((at) => `${ms(at)} ${unitAt(at)} host line ${at}\n`).join("");
+  const key = buildLogKey("m1", { since: ms(from), until: ms(to), instanceId, units });
+  objects.set(key, body ?? gzipSync(text));
+}
+
+function setJournal(...seconds: number[]) {
+  writeFileSync(shell.file("journal"), `${seconds.map(shown).join("\n") || "-- No entries --"}\n`);
+  shell.program("ssh", `: > "$ETCD_LOGGED_IN"; cat '${shell.file("journal")}'`);
+}
+
+const breakSsh = () => {
+  shell.program("ssh", "echo 'Connection timed out' >&2; exit 255");
+};
+
+async function run(line: string) {
+  const env = { ...shell.variables, AWS_PROFILE: "staging" };
+  const place = { env, extendEnv: false, reject: false };
+  const ran = await execa(process.execPath, [shippedCommand, ...line.split(" ")], place);
+  return { code: ran.exitCode, lines: ran.stdout.split("\n"), stderr: ran.stderr };
+}
+
+const listDownloads = () => shell.requests.filter(({ url }) => url.includes(".gz?"));
+
+after(() => {
+  shell.stop();
+});
+
+beforeEach(() => {
+  const members = [{ ...member, name: "m1", groupName: "dev-m1" }];
+  const stack = {
+    ...outputs,
+    members,
+    memberHostKeys: { m1: hostKey("m1") },
+    backupBucket: bucket,
+  };
+  shell.reset(buildStateWithOutputs(stack).deployment.resources);
+  shell.results.set(
+    "DescribeAutoScalingGroups",
+    `<AutoScalingGroups><member><Instances><member><InstanceId>${current}</InstanceId></member></Instances></member></AutoScalingGroups>`,
+  );
+  shell.replies.set("GET", ({ url = "" }) => {
+    const { pathname, searchParams: query } = new URL(url, "http://bucket");
+    const key = decodeURIComponent(pathname.slice(bucket.length + 2));
+    if (key !== "") return [200, objects.get(key) ?? ""];
+    const listed = [...objects.keys()]
+      .filter(
+        (each) =>
+          each.startsWith(query.get("prefix") ?? "") && each > (query.get("start-after") ?? ""),
+      )
+      .sort()
+      .map((each) => `<Contents><Key>${each}</Key></Contents>`);
+    return [200, `<ListBucketResult>${listed.join("")}</ListBucketResult>`];
+  });
+  objects.clear();
+  store(old, 0, 60, [10, 11]);
+  store(old, 60, 120, []);
+  store(old, 120, 180, [130]);
+  // The answer to the previous upload was lost.
+  store(old, 120, 240, [130, 200]);
+  store(current, 300, 360, [310, 311]);
+  setJournal(310, 311, 400);
+});
+
+const oldLines = [10, 11, 130, 200].map(shown);
+const change = [gap(240, 300), machine(current)];
+const journal = [310, 311, 400].map(shown);
+
+test("an earlier machine's lines come first, each once, and silence is no gap", async () => {
+  const lines = [machine(old), ...oldLines, ...change, ...journal];
+  assert.deepEqual(await run("logs m1"), { code: 0, lines, stderr: "" });
+  assert.deepEqual((await run("logs m1 --lines all")).lines, lines);
+});
+
+test("--lines counts both sources, and the bucket is not asked if the journal has enough", async () => {
+  assert.deepEqual((await run("logs m1 -n 3")).lines, journal);
+  assert.deepEqual(shell.requests, []);
+  assert.deepEqual((await run("logs m1 -n 6")).lines, [
+    machine(old),
+    ...oldLines.slice(1),
+    ...change,
+    ...journal,
+  ]);
+});
+
+test("--since, --until and --unit apply to stored lines", async () => {
+  setJournal();
+  const period = `--since ${time(11)} --until ${time(130)}`;
+  assert.deepEqual((await run(`logs m1 ${period}`)).lines, [machine(old), shown(11), shown(130)]);
+  shell.requests.length = 0;
+  assert.deepEqual((await run(`logs m1 ${period} -u agent -n all`)).lines, [
+    machine(old),
+    shown(11),
+  ]);
+  assert.equal(listDownloads().length, 1);
+});
+
+test("missing periods are named: before the first upload, between two, and before a machine without any", async () => {
+  objects.clear();
+  store(old, 0, 60, [10]);
+  store(old, 120, 180, [130]);
+  assert.deepEqual((await run(`logs m1 --since ${time(-90)}`)).lines, [
+    ...[gap(-90, 0), machine(old), shown(10), gap(60, 120), shown(130)],
+    ...[gap(180, 310), machine(current), ...journal],
+  ]);
+});
+
+test("on a member's only machine, the output is the journal's", async () => {
+  objects.clear();
+  store(current, 300, 360, [310, 311]);
+  assert.deepEqual(await run("logs m1"), { code: 0, lines: journal, stderr: "" });
+});
+
+test("without SSH, the bucket's lines are shown with their age; without those too, ssh's code stays", async () => {
+  breakSsh();
+  const { code, lines, stderr } = await run("logs m1");
+  assert.deepEqual(
+    [code, lines.slice(0, -1)],
+    [0, [machine(old), ...oldLines, ...change, shown(310), shown(311)]],
+  );
+  assert.ok(lines.at(-1)?.startsWith(`-- No logs are stored from ${time(360)} to `));
+  assert.match(
+    stderr,
+    /^Connection timed out\nwithout SSH to m1, these are the stored logs; they end \d+ h ago$/,
+  );
+  assert.equal((await run("logs m1 --follow")).code, 255);
+  objects.clear();
+  assert.deepEqual(await run("logs m1"), {
+    code: 255,
+    lines: [""],
+    stderr: "Connection timed out\nthe bucket has no logs of m1 for this period",
+  });
+});
+
+test("a viewer, who may only list the bucket, gets the journal and a note", async () => {
+  const list = shell.replies.get("GET") ?? assert.fail();
+  shell.replies.set("GET", (request, body) =>
+    request.url?.includes(".gz?") ? denied : list(request, body),
+  );
+  for (const flags of ["", " -n all"]) {
+    const { code, lines, stderr } = await run(`logs m1${flags}`);
+    assert.deepEqual([code, lines], [0, journal]);
+    assert.match(stderr, /^stored logs, .* are left out: .*AccessDenied/);
+  }
+});
+
+test("if the bucket fails half-way, the journal still gets its machine's line", async () => {
+  const list = shell.replies.get("GET") ?? assert.fail();
+  shell.replies.set("GET", (request, body) =>
+    request.url?.includes("120000ms") ? denied : list(request, body),
+  );
+  assert.deepEqual((await run("logs m1 -n all")).lines, [
+    machine(old),
+    ...oldLines.slice(0, 3),
+    machine(current),
+    ...journal,
+  ]);
+});
+
+test("what a member has written is escaped and bounded, and hides no other upload", async () => {
+  objects.clear();
+  const forged = `${ms(10)} etcd \u001b[2Jx\n${machine(current)}\n1 note a\u001bb\n${"9".repeat(400)} etcd late\n`;
+  store(old, 0, 60, [10], gzipSync(forged));
+  store(old, 60, 120, [70], gzipSync(Buffer.alloc(maxLogUploadBytes + 1)));
+  store(old, 120, 180, [130], Buffer.from("not gzip"));
+  store(old, 180, 240, [200]);
+  objects.set("logs/m1/9999-99-99T00:00:00.000Z_1ms_i-0a.gz", Buffer.of());
+  const { lines } = await run("logs m1");
+  assert.deepEqual(
+    lines.slice(0, 6).map((line) => line.replace(/s3:\S+ (cannot be read): .*/, "$1")),
+    [
+      machine(old),
+      `-- ${time(0)} to ${time(60)}: a\\u{1b}b --`,
+      `${time(10)} \\u{1b}[2Jx`,
+      `-- ${time(60)} to ${time(120)}: cannot be read`,
+      `-- ${time(120)} to ${time(180)}: cannot be read`,
+      shown(200),
+    ],
+  );
+});
+
+test("events has Auto Scaling's cause for a machine's end, and the rest if it is denied", async () => {
+  const activity = (text: string, second: number) =>
+    `<member><Description>${text}</Description><Cause>it was stopped.</Cause><StartTime>${time(second).replace("+00:00", "Z")}</StartTime></member>`;
+  const activities = [
+    activity(`Launching a new EC2 instance: ${current}`, 280),
+    activity(`Terminating EC2 instance: ${old}`, 270),
+    activity("Terminating EC2 instance: i-00000009", -10),
+  ];
+  shell.results.set("DescribeScalingActivities", `<Activities>${activities.join("")}</Activities>`);
+  const events = [{ at: ms(305), kind: "machine", text: "started" }];
+  objects.set("events/m1/20260102T030505000Z-a.json", Buffer.from(JSON.stringify(events)));
+  const readRows = async () => {
+    const { code, lines, stderr } = await run(`events --since ${time(0)}`);
+    return [code, lines.slice(1), stderr.includes("INCOMPLETE: Auto Scaling did not say")];
+  };
+  const started = "2026-01-02T03:05:05Z  m1  machine  started";
+  const ended = `2026-01-02T03:04:30Z  m1  machine  Auto Scaling removes ${old}: it was stopped.`;
+  assert.deepEqual(await readRows(), [0, [ended, started], false]);
+  shell.results.set("DescribeScalingActivities", "denied");
+  assert.deepEqual(await readRows(), [0, [started], true]);
+});
