@@ -15,6 +15,8 @@ export const systemdUnitsByAlias: ReadonlyMap<string, string> = new Map([
   ["script", "boot-script.service"],
 ]);
 
+export const aliasesByUnit = new Map([...systemdUnitsByAlias].map(([key, unit]) => [unit, key]));
+
 /** `kernel` stands for the kernel's warnings, which belong to no unit. */
 export const allLogUnits: readonly string[] = [...systemdUnitsByAlias.keys(), "kernel"];
 

@@ -3,14 +3,12 @@
 import {
   maxLogUploadBytes,
   noteUnit,
-  systemdUnitsByAlias,
+  aliasesByUnit,
 } from "../../../components/contract/stored/memberLogs.ts";
 import { goCrashPattern } from "./etcdOutput.ts";
 
 /** An entry as journalctl prints it. A field that is not printable text is an array of bytes. */
 export type JournalEntry = Partial<Record<string, string | number[]>>;
-
-const aliasesByUnit = new Map([...systemdUnitsByAlias].map(([alias, unit]) => [unit, alias]));
 
 /** Each kind of line has its own share of an upload, so that a flood of one hides no other. */
 const sharesByKind = { etcd: 1 / 2, agent: 1 / 4, crash: 1 / 8, other: 1 / 8 } as const;

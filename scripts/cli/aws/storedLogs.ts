@@ -1,7 +1,6 @@
-/** Reads a member's logs from the bucket. The member wrote them, so their size is checked. */
+/** Reads a member's logs from the bucket. The member wrote them, so every read is bounded. */
 
-import { gunzipSync } from "node:zlib";
-import { paginateListObjectsV2 } from "@aws-sdk/client-s3";
+import { InvalidObjectState, paginateListObjectsV2 } from "@aws-sdk/client-s3";
 import { bucketKeys } from "../../../components/contract/names/storage.ts";
 import * as logs from "../../../components/contract/stored/memberLogs.ts";
 import { getHttpStatus } from "../../../components/contract/util/httpStatus.ts";
@@ -21,18 +20,21 @@ export async function listLogObjects(
 ): Promise<LogObject[]> {
   await signInEarlyForMfa();
   const client = createS3Client(getAwsApiConfig("quick"));
-  const download = async (Key: string): Promise<string | Error> => {
+  const download = async (Key: string): Promise<Uint8Array | Error> => {
     try {
-      const Range = `bytes=0-${logs.maxLogUploadBytes}`;
-      const body = await (
-        await client.getObject({ Bucket, Key, Range })
-      ).Body?.transformToByteArray();
-      return gunzipSync(body ?? "", { maxOutputLength: logs.maxLogUploadBytes }).toString();
+      const object = await client.getObject({
+        Bucket,
+        Key,
+        Range: `bytes=0-${logs.maxLogUploadBytes}`,
+      });
+      return (await object.Body?.transformToByteArray()) ?? Buffer.of();
     } catch (error) {
       const failure = new Error(describeFailedRead(Bucket, Key, error), { cause: error });
-      const { name, code = "" } = error as NodeJS.ErrnoException;
-      const isBadContent = /^(Z_|ERR_BUFFER_TOO_LARGE)/.test(code) || name === "InvalidObjectState";
-      if (isBadContent || [400, 404, 416].includes(getHttpStatus(error) ?? 0)) return failure;
+      if (
+        error instanceof InvalidObjectState ||
+        [400, 404, 416].includes(getHttpStatus(error) ?? 0)
+      )
+        return failure;
       throw failure;
     }
   };

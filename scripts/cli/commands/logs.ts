@@ -3,6 +3,7 @@
 import { createReadStream } from "node:fs";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
+import { setFlagsFromString } from "node:v8";
 import { encodeRemoteCommand, journalArgv } from "../../../components/contract/api/agentWire.ts";
 import * as logs from "../../../components/contract/stored/memberLogs.ts";
 import { errorMessage } from "../../../components/contract/util/errorMessage.ts";
@@ -28,12 +29,8 @@ import { hasSshAccess, readStackOutputs, requireMember } from "../stack/outputs.
 export function parseUnitAliases(list = [...logs.systemdUnitsByAlias.keys()].join()): string[] {
   return list.split(",").map((typed) => {
     const name = typed.trim().toLowerCase();
-    const alias = logs.allLogUnits.find((each) =>
-      [each, logs.systemdUnitsByAlias.get(each)].some(
-        (it) => it === name || it === `${name}.service`,
-      ),
-    );
-    if (alias !== undefined) return alias;
+    const alias = logs.aliasesByUnit.get(name) ?? logs.aliasesByUnit.get(`${name}.service`) ?? name;
+    if (logs.allLogUnits.includes(alias)) return alias;
     throw new UsageError(`--unit ${typed}: expected one of ${logs.allLogUnits.join(", ")}`);
   });
 }
@@ -83,17 +80,18 @@ async function surveyJournal(file: string): Promise<{ count: number; firstAt: nu
 
 /** Prints the stored logs, or a note why not. Returns whether the bucket has any for the period. */
 async function printStoredLogs(bucket: string, member: string, query: LogQuery): Promise<boolean> {
+  // By default, V8 lets the garbage of a day of large uploads grow to over 400 MiB.
+  setFlagsFromString("--optimize-for-size");
   try {
     const { listLogObjects } = await import("../aws/storedLogs.ts");
     const objects = await listLogObjects(bucket, member, query);
     await streamResult(formatStoredLogs(objects, query));
     const end = Math.min(objects.at(-1)?.until ?? 0, query.until);
+    const age = formatTimeAgo(end, Date.now());
     if (end === 0 && query.live?.hasLines !== true)
       printProgress(`the bucket has no logs of ${member} for this period`);
     else if (query.live === undefined)
-      printProgress(
-        `without SSH to ${member}, these are the stored logs; they end ${formatTimeAgo(end, Date.now())}`,
-      );
+      printProgress(`without SSH to ${member}, these are the stored logs; they end ${age}`);
     return end > 0;
   } catch (error) {
     printProgress(`stored logs, such as earlier machines', are left out: ${errorMessage(error)}`);

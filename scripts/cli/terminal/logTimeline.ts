@@ -1,16 +1,19 @@
 /** Formats a member's stored logs like journalctl's output, with lines for gaps and machines. */
 
 import { Readable } from "node:stream";
+import { gunzipSync, gzipSync } from "node:zlib";
 import {
+  maxLogUploadBytes,
   noteUnit,
   type LogObjectName,
   type LogPeriod,
 } from "../../../components/contract/stored/memberLogs.ts";
+import { errorMessage } from "../../../components/contract/util/errorMessage.ts";
 import { escapeControlCharacters, sanitizeToOneLine } from "./untrustedText.ts";
 
 export interface LogObject extends LogObjectName {
-  /** Returns the text, or an error that concerns only this object. Throws any other. */
-  readonly download: () => Promise<string | Error>;
+  /** Returns the content, or an error that concerns only this object. Throws any other. */
+  readonly download: () => Promise<Uint8Array | Error>;
 }
 
 export interface LogQuery extends LogPeriod {
@@ -22,11 +25,12 @@ export interface LogQuery extends LogPeriod {
 
 /** An object, and the lines that precede its own: a gap, or a change of machine. */
 type LogSection = LogObject & { readonly heading: string };
+type FormattedSection = LogSection & { readonly note: string; readonly lines: string[] };
 
 /** Members upload once a minute, so a shorter time after the last upload is no gap. */
 const uploadDelayMs = 120_000;
 
-const formatTime = (at: number): string => new Date(at).toISOString().replace(/\..*/, "+00:00");
+const formatTime = (at: number): string => `${new Date(at).toISOString().slice(0, 19)}+00:00`;
 
 const formatGap = (since: number, until: number): string =>
   since < until
@@ -36,7 +40,7 @@ const formatGap = (since: number, until: number): string =>
 const formatMachineChange = (from: string | undefined, to: string): string =>
   from === to ? "" : `-- Machine ${to} --\n`;
 
-/** An upload whose answer was lost is repeated with more lines, so periods are cut where they overlap. */
+/** Periods are cut where they overlap, as they do after an upload whose answer was lost. */
 function planSections(objects: readonly LogObject[], query: LogQuery): LogSection[] {
   return objects.flatMap((object, at) => {
     const { until = query.since || Infinity, instanceId = query.live?.machine } =
@@ -49,40 +53,44 @@ function planSections(objects: readonly LogObject[], query: LogQuery): LogSectio
   });
 }
 
-/** Reads a section's lines that fit the query. Each begins with a time, so none can imitate a heading. */
-async function readLines(
+/** Finds the lines that fit the query. Each begins with a time, so none can imitate a heading. */
+function formatUpload(
   section: LogSection,
+  body: Uint8Array | Error,
   query: LogQuery,
-): Promise<{ note: string; lines: string[] }> {
-  const text = section.units.length === 0 ? "" : await section.download();
-  const period = `${formatTime(section.since)} to ${formatTime(section.until)}`;
-  const formatNote = (note: string): string => `-- ${period}: ${sanitizeToOneLine(note)} --\n`;
-  if (text instanceof Error) return { note: formatNote(text.message), lines: [] };
-  const [since, until] = [
-    Math.max(query.since, section.since),
-    Math.min(query.until, section.until),
-  ];
-  const found = { note: "", lines: [] as string[] };
-  for (const [, at, unit = "", rest = ""] of escapeControlCharacters(text).matchAll(
-    /^(\d+) (\w+) (.*)$/gm,
-  )) {
-    if (unit === noteUnit) found.note = formatNote(rest);
-    else if (Number(at) >= since && Number(at) < until && query.units.includes(unit))
-      found.lines.push(`${formatTime(Number(at))} ${rest}\n`);
+): FormattedSection {
+  const found = { ...section, note: "", lines: [] as string[] };
+  const formatNote = (note: string): string =>
+    `-- ${formatTime(section.since)} to ${formatTime(section.until)}: ${sanitizeToOneLine(note)} --\n`;
+  const since = Math.max(query.since, section.since);
+  const until = Math.min(query.until, section.until);
+  try {
+    if (body instanceof Error) throw body;
+    const text = gunzipSync(body, { maxOutputLength: maxLogUploadBytes }).toString();
+    const rows = escapeControlCharacters(text).matchAll(/^(\d+) (\w+) (.*)$/gm);
+    for (const [, at, unit = "", rest = ""] of rows) {
+      if (unit === noteUnit) found.note = formatNote(rest);
+      else if (Number(at) >= since && Number(at) < until && query.units.includes(unit))
+        found.lines.push(`${formatTime(Number(at))} ${rest}\n`);
+    }
+  } catch (error) {
+    found.note = formatNote(`this upload is left out: ${errorMessage(error)}`);
   }
   return found;
 }
 
-/** Reads sections in their order, a few at a time, because a day of them does not fit into memory. */
-function readSections(
+/** Downloads ahead, but decompresses one object at a time, because each may be large. */
+async function* readSections(
   sections: readonly LogSection[],
   query: LogQuery,
-): AsyncIterable<LogSection & Awaited<ReturnType<typeof readLines>>> {
-  const read = async (each: LogSection): Promise<object> => ({
-    ...each,
-    ...(await readLines(each, query)),
-  });
-  return Readable.from(sections).map(read, { concurrency: 8 });
+): AsyncGenerator<FormattedSection> {
+  const download = async (each: LogSection): Promise<unknown> => [
+    each,
+    each.units.length === 0 ? gzipSync("") : await each.download(),
+  ];
+  const downloads = Readable.from(sections).map(download, { concurrency: 16 });
+  for await (const [section, body] of downloads as AsyncIterable<[LogSection, Uint8Array | Error]>)
+    yield formatUpload(section, body, query);
 }
 
 /** Yields the newest lines of a query, oldest first. `objects` are those that overlap its period. */

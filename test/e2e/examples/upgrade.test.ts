@@ -55,7 +55,7 @@ async function create(): Promise<string> {
     "Pulumi.yaml": "name: etcd-cluster\nruntime: { name: nodejs, options: { typescript: false } }",
     "package.json": '{ "private": true, "main": "index.js" }',
     "index.js":
-      'module.exports = require(`${require.resolve("etcd-cluster")}/../stackProgram.js`);',
+      'module.exports = require(`${require.resolve("etcd-cluster/package.json")}/../dist/stackProgram.js`);',
   };
   for (const [name, text] of Object.entries(files)) writeFileSync(join(folder, name), `${text}\n`);
   await unpack(

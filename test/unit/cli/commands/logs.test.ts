@@ -9,16 +9,13 @@ import {
   buildLogKey,
   maxLogUploadBytes,
 } from "../../../../components/contract/stored/memberLogs.ts";
-import { buildStateWithOutputs, hostKey, outputs } from "../../../support/operatorStack.ts";
 import { shippedCommand } from "../../../support/shippedCommand.ts";
-import { member } from "../outcomes.ts";
-import { staging, startShell } from "../twoAccounts.ts";
+import { currentMachine as current, startShellWithBucket } from "../shellWithBucket.ts";
 
-const shell = await startShell();
-const bucket = `dev-${staging}-eu-central-1`;
-const objects = new Map<string, Buffer>();
+const shell = await startShellWithBucket();
+const objects = shell.stored;
 const denied: [number, string] = [403, "<Error><Code>AccessDenied</Code></Error>"];
-const [old, current] = ["i-0000000a", "i-0000000b"];
+const old = "i-0000000a";
 
 /** Times count in seconds from 03:00. */
 const ms = (second: number) => Date.parse("2026-01-02T03:00:00Z") + 1000 * second;
@@ -47,8 +44,7 @@ const breakSsh = () => {
 };
 
 async function run(line: string) {
-  const env = { ...shell.variables, AWS_PROFILE: "staging" };
-  const place = { env, extendEnv: false, reject: false };
+  const place = { env: shell.variables, extendEnv: false, reject: false };
   const ran = await execa(process.execPath, [shippedCommand, ...line.split(" ")], place);
   return { code: ran.exitCode, lines: ran.stdout.split("\n"), stderr: ran.stderr };
 }
@@ -60,32 +56,7 @@ after(() => {
 });
 
 beforeEach(() => {
-  const members = [{ ...member, name: "m1", groupName: "dev-m1" }];
-  const stack = {
-    ...outputs,
-    members,
-    memberHostKeys: { m1: hostKey("m1") },
-    backupBucket: bucket,
-  };
-  shell.reset(buildStateWithOutputs(stack).deployment.resources);
-  shell.results.set(
-    "DescribeAutoScalingGroups",
-    `<AutoScalingGroups><member><Instances><member><InstanceId>${current}</InstanceId></member></Instances></member></AutoScalingGroups>`,
-  );
-  shell.replies.set("GET", ({ url = "" }) => {
-    const { pathname, searchParams: query } = new URL(url, "http://bucket");
-    const key = decodeURIComponent(pathname.slice(bucket.length + 2));
-    if (key !== "") return [200, objects.get(key) ?? ""];
-    const listed = [...objects.keys()]
-      .filter(
-        (each) =>
-          each.startsWith(query.get("prefix") ?? "") && each > (query.get("start-after") ?? ""),
-      )
-      .sort()
-      .map((each) => `<Contents><Key>${each}</Key></Contents>`);
-    return [200, `<ListBucketResult>${listed.join("")}</ListBucketResult>`];
-  });
-  objects.clear();
+  shell.reset();
   store(old, 0, 60, [10, 11]);
   store(old, 60, 120, []);
   store(old, 120, 180, [130]);
@@ -200,13 +171,13 @@ test("what a member has written is escaped and bounded, and hides no other uploa
   objects.set("logs/m1/9999-99-99T00:00:00.000Z_1ms_i-0a.gz", Buffer.of());
   const { lines } = await run("logs m1");
   assert.deepEqual(
-    lines.slice(0, 6).map((line) => line.replace(/s3:\S+ (cannot be read): .*/, "$1")),
+    lines.slice(0, 6).map((line) => line.replace(/(this upload is left out): .*/, "$1")),
     [
       machine(old),
       `-- ${time(0)} to ${time(60)}: a\\u{1b}b --`,
       `${time(10)} \\u{1b}[2Jx`,
-      `-- ${time(60)} to ${time(120)}: cannot be read`,
-      `-- ${time(120)} to ${time(180)}: cannot be read`,
+      `-- ${time(60)} to ${time(120)}: this upload is left out`,
+      `-- ${time(120)} to ${time(180)}: this upload is left out`,
       shown(200),
     ],
   );
