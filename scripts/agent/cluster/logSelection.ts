@@ -1,14 +1,13 @@
 /** Chooses the journal's lines for one upload: no debug line, and no more than the size limit. */
 
-import {
-  maxLogUploadBytes,
-  noteUnit,
-  aliasesByUnit,
-} from "../../../components/contract/stored/memberLogs.ts";
+import * as logs from "../../../components/contract/stored/memberLogs.ts";
 import { goCrashPattern } from "./etcdOutput.ts";
 
 /** An entry as journalctl prints it. A field that is not printable text is an array of bytes. */
 export type JournalEntry = Partial<Record<string, string | number[]>>;
+
+export const journalFields =
+  "MESSAGE,SYSLOG_IDENTIFIER,UNIT,OBJECT_SYSTEMD_UNIT,_SYSTEMD_UNIT,_HOSTNAME,_PID,_LINE_BREAK";
 
 /** Each kind of line has its own share of an upload, so that a flood of one hides no other. */
 const sharesByKind = { etcd: 1 / 2, agent: 1 / 4, crash: 1 / 8, other: 1 / 8 } as const;
@@ -31,8 +30,8 @@ export class LogSelector {
 
   add(entry: JournalEntry): void {
     const read = (name: string): string => Buffer.from(entry[name] ?? "").toString();
-    const own = aliasesByUnit.get(read("_SYSTEMD_UNIT"));
-    const about = aliasesByUnit.get(read("UNIT") || read("OBJECT_SYSTEMD_UNIT"));
+    const own = logs.aliasesByUnit.get(read("_SYSTEMD_UNIT"));
+    const about = logs.aliasesByUnit.get(read("UNIT") || read("OBJECT_SYSTEMD_UNIT"));
     const [unit, message] = [own ?? about ?? "kernel", read("MESSAGE")];
     const [, level] = /^\{"level":"(\w+)"/.exec(message) ?? [];
     // journald splits a line at 48 KiB, and may drop the part that names its level. Each later part
@@ -59,18 +58,18 @@ export class LogSelector {
   }
 
   #keep(kind: keyof typeof sharesByKind, lines: readonly LogLine[]): void {
-    for (const line of lines) {
-      this.#bytes[kind] += Buffer.byteLength(line.text);
-      // 200 bytes stay free for the note.
-      if (this.#bytes[kind] <= sharesByKind[kind] * maxLogUploadBytes - 200) this.#kept.push(line);
-    }
+    // 200 bytes stay free for the note.
+    const maxBytes = sharesByKind[kind] * logs.maxLogUploadBytes - 200;
+    for (const line of lines)
+      if ((this.#bytes[kind] += Buffer.byteLength(line.text)) <= maxBytes) this.#kept.push(line);
   }
 
   /** Returns the upload's text, oldest line first. `isComplete`: every entry has been added. */
   format(since: number, isComplete: boolean): string {
     this.#keep("etcd", this.#trace.splice(0));
     const leftOut = this.#count - this.#kept.length;
-    const note = `${since} ${noteUnit} ${isComplete ? "" : "at least "}${leftOut} lines were left out of this upload, because there were too many\n`;
+    const cause = isComplete ? "as there were too many" : "and older ones were not read in time";
+    const note = `${since} ${logs.noteUnit} ${leftOut} lines were left out, ${cause}\n`;
     const lines = this.#kept.sort((a, b) => a.at - b.at || b.age - a.age).map(({ text }) => text);
     return (leftOut > 0 || !isComplete ? note : "") + lines.join("");
   }

@@ -22,19 +22,13 @@ export async function listLogObjects(
   const client = createS3Client(getAwsApiConfig("quick"));
   const download = async (Key: string): Promise<Uint8Array | Error> => {
     try {
-      const object = await client.getObject({
-        Bucket,
-        Key,
-        Range: `bytes=0-${logs.maxLogUploadBytes}`,
-      });
+      const Range = `bytes=0-${logs.maxLogUploadBytes}`;
+      const object = await client.getObject({ Bucket, Key, Range });
       return (await object.Body?.transformToByteArray()) ?? Buffer.of();
     } catch (error) {
       const failure = new Error(describeFailedRead(Bucket, Key, error), { cause: error });
-      if (
-        error instanceof InvalidObjectState ||
-        [400, 404, 416].includes(getHttpStatus(error) ?? 0)
-      )
-        return failure;
+      const isBadObject = [400, 404, 416].includes(getHttpStatus(error) ?? 0);
+      if (isBadObject || error instanceof InvalidObjectState) return failure;
       throw failure;
     }
   };

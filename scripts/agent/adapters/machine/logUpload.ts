@@ -10,34 +10,34 @@ import { promisify } from "node:util";
 import { gzip } from "node:zlib";
 
 import * as logs from "../../../../components/contract/stored/memberLogs.ts";
-import { LogSelector, type JournalEntry } from "../../cluster/logSelection.ts";
+import { journalFields, LogSelector, type JournalEntry } from "../../cluster/logSelection.ts";
 import { readInstanceId } from "../aws/imds.ts";
-import { describeError, logLine } from "../os/log.ts";
+import { createDedupingLogger } from "../os/log.ts";
 import { paths } from "../os/paths.ts";
 import { applyCachedTagsAndKey, type Machine } from "./desiredState.ts";
 import { flushTimeoutMs } from "./eventUpload.ts";
 
 export const logUploadIntervalMs = 60_000;
 
+type LogUpload = Readonly<{ name: logs.LogObjectName; body: Buffer }>;
+
 /** The time up to which the logs are stored. Its file is only for the agent's next process. */
 let storedUntil: number | undefined;
+/** A failed upload is sent again as it is, so that an outage causes no ever longer reads. */
+let unsent: LogUpload | undefined;
 let lastUpload: Promise<void> | undefined;
 
 /** Adds the journal's entries, newest first. Returns false if the time was up before the oldest. */
-async function readJournal(
-  selector: LogSelector,
-  args: string[],
-  timeout: number,
-): Promise<boolean> {
-  const command = ["-n", "19", "journalctl", "--reverse", "--all", "--output=json", ...args];
-  const child = spawn("nice", command, {
+async function readJournal(into: LogSelector, args: string[], timeout: number): Promise<boolean> {
+  const output = ["--reverse", "--all", "--output=json", `--output-fields=${journalFields}`];
+  const child = spawn("nice", ["journalctl", ...output, ...args], {
     stdio: ["ignore", "pipe", "inherit"],
     timeout,
     killSignal: "SIGKILL",
   });
   createInterface({ input: child.stdout }).on("line", (json) => {
     try {
-      selector.add(JSON.parse(json) as JournalEntry);
+      into.add(JSON.parse(json) as JournalEntry);
     } catch {
       // A killed journalctl leaves half a line, which the error would quote.
     }
@@ -56,7 +56,7 @@ async function loadStoredUntil(): Promise<number> {
   return [storedUntil, bootedAt].find(isPast) ?? Date.now() - 10 * logUploadIntervalMs;
 }
 
-async function uploadNewLines(machine: Machine, readTimeoutMs: number): Promise<void> {
+async function collectNewLines(readTimeoutMs: number): Promise<LogUpload> {
   const [since, until] = [await loadStoredUntil(), Date.now() + 1];
   // journald needs a moment to store the last lines of the period.
   await sleep(200);
@@ -70,30 +70,30 @@ async function uploadNewLines(machine: Machine, readTimeoutMs: number): Promise<
   }
   const body = await promisify(gzip)(selector.format(since, isComplete));
   const units = isComplete ? [...selector.units].sort() : logs.allLogUnits;
-  const key = logs.buildLogKey(machine.member, {
-    since,
-    until,
-    instanceId: await readInstanceId(),
-    units,
-  });
+  return { name: { since, until, instanceId: await readInstanceId(), units }, body };
+}
+
+async function sendUpload(machine: Machine, { name, body }: LogUpload): Promise<void> {
   await applyCachedTagsAndKey(machine);
+  const key = logs.buildLogKey(machine.member, name);
   const sha256 = createHash("sha256").update(body).digest("hex");
   await machine.bucket.create(key, body, sha256, "s3WithoutRetries");
-  storedUntil = until;
-  await writeFile(paths.logsStoredUntil, String(until)).catch(() => undefined);
+  storedUntil = name.until;
+  await writeFile(paths.logsStoredUntil, String(name.until)).catch(() => undefined);
 }
 
 /** Waits for a minute to pass since the last upload, which an earlier process may have made. */
 export async function tickLogUpload(machine: Machine): Promise<void> {
   const since = await loadStoredUntil();
   if (since === storedUntil) await sleep(Math.max(0, since + logUploadIntervalMs - Date.now()));
-  await uploadNewLines(machine, 10_000);
+  await sendUpload(machine, (unsent ??= await collectNewLines(logUploadIntervalMs)));
+  unsent = undefined;
 }
 
 /** Makes the last upload of a machine that is about to terminate, once and within a time limit. */
 export async function flushLogs(machine: Machine): Promise<void> {
-  lastUpload ??= uploadNewLines(machine, flushTimeoutMs / 4).catch((error: unknown) => {
-    logLine(`cannot upload the last logs: ${describeError(error)}`);
-  });
+  lastUpload ??= collectNewLines(flushTimeoutMs / 4)
+    .then(async (upload) => sendUpload(machine, upload))
+    .catch(createDedupingLogger());
   await Promise.race([lastUpload, sleep(flushTimeoutMs, undefined, { ref: false })]);
 }

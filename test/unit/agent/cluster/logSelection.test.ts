@@ -70,7 +70,7 @@ test("a flood hides neither the agent's lines, nor a crash, nor the newest lines
   expect(text).toContain('"n":8999,');
   expect(text).not.toContain('"n":0,');
   expect(note).toBe(
-    `999 note ${entries.length - lines.length} lines were left out of this upload, because there were too many`,
+    `999 note ${entries.length - lines.length} lines were left out, as there were too many`,
   );
 });
 
@@ -83,5 +83,7 @@ test("a flood of every kind fills the limit, and no more", () => {
 });
 
 test("a read that was cut short is noted", () => {
-  expect(select([], false)).toMatch(/^999 note at least 0 lines were left out/);
+  expect(select([], false)).toBe(
+    "999 note 0 lines were left out, and older ones were not read in time\n",
+  );
 });

@@ -57,11 +57,12 @@ after(async () => {
   rmSync(root, { recursive: true });
 });
 
-test("after S3 has failed, the next upload covers the whole period", async () => {
+test("after S3 has failed, the upload is sent again without another read of the journal", async () => {
   const { tick } = startAgent();
   s3.storeIsDown = true;
   await assert.rejects(tick(), (error) => getHttpStatus(error) === 503);
   s3.storeIsDown = false;
+  scriptJournal("exit 1");
   await tick();
   const until = Number(readFileSync(position, "utf8"));
   assert.deepEqual(listUploads(), [
@@ -106,7 +107,7 @@ test("the last upload has the agent's lines although etcd's never end, and is ma
     listUploads()
       .map(({ text }) => text)
       .join("|"),
-    /^\d+ note at least 0 lines .*\n5 agent {2}: why\n$/,
+    /^\d+ note .* not read in time\n5 agent {2}: why\n$/,
   );
 });
 
