@@ -15,7 +15,9 @@ const printPeak =
 
 test(`\`logs --since 24h\` stays under ${maxMiB} MiB`, async (t) => {
   const shell = await startShellWithBucket();
-  t.after(shell.stop);
+  t.after(() => {
+    shell.stop();
+  });
   shell.reset();
   shell.program("ssh", "exit 255");
   const warning = `etcd host etcd[7]: {"level":"warn","msg":"took ✓ too long","key":"${"k".repeat(200)}"}\n`;

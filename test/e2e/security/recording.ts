@@ -126,7 +126,7 @@ function kindOfText(text: string, owner: string, scope: CallScope): string {
     .replace(/\bi-[0-9a-f]{8,17}\b/g, "{instance}")
     .replace(/^\d{4}-\d\d-\d\dT[\d:.]+Z$/, "{time}")
     .replace(/\bm[1-9][0-9]?\b/g, (name) => (name === owner ? "{self}" : "{other}"))
-    .replace(/((?:backups|events)\/\{(?:self|other)\})\/.+$/, "$1/{name}")
+    .replace(/((?:backups|events|logs)\/\{(?:self|other)\})\/.+$/, "$1/{name}")
     .replace(/(journal\/\{(?:self|other)\}(?:\/[a-z]+)?)\/g\d.*$/, "$1/{name}")
     .replace(/(attestations)\/\d+\//, "$1/{epoch}/")
     .replace(/(attestations)\/\d+$/, "$1/{epoch}");

@@ -125,7 +125,7 @@ async function listAllowed(names: string[], attempts: Call[][]): Promise<Call[][
   return allowed;
 }
 
-const dataKeys = ["backups/m1/a.db", "journal/m1/recent/a", "control/sources/a"];
+const dataKeys = ["backups/m1/a.db", "journal/m1/recent/a", "logs/m1/a", "control/sources/a"];
 const statusKeys = [
   "description.json",
   "control/cluster.json",
@@ -147,6 +147,7 @@ const foreignChanges: Call[][] = [
     "backups/m2/a.db",
     "backups/imported/files/a",
     "journal/m2/a",
+    "logs/m2/a",
     "events/operator/a",
   ].map((key) => writeObject(key)),
   [["s3:DeleteObjectVersion", `${bucketArn}/backups/m1/a.db`]],

@@ -128,9 +128,13 @@ test("beside ReadOnlyAccess, the preview role reads no data", async () => {
     Action: "s3:Get*",
     Resource: "*",
   });
-  const reads = ["control/cluster.json", "control/sources/a", "backups/m1/a", "journal/m1/a"].map(
-    (key): Call => ["s3:GetObject", `${bucketArn}/${key}`],
-  );
+  const reads = [
+    "control/cluster.json",
+    "control/sources/a",
+    "backups/m1/a",
+    "journal/m1/a",
+    "logs/m1/a",
+  ].map((key): Call => ["s3:GetObject", `${bucketArn}/${key}`]);
   expect(await listAllowed(role, reads)).toEqual(reads.slice(0, 1));
 });
 

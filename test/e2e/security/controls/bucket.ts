@@ -173,12 +173,15 @@ export const bucketControls: readonly Control<DeclaredResources>[] = [
       // Only S3 writes to the copy.
       ...checkBucketDenies(resources, "unconditional writes under control/", primaryBucketPattern),
       ...checkEachResource(resources, [resourceTypes.lifecycle], {
-        "for backups, etcd's log, events, and reports that were replaced, only": (one) =>
+        "for backups, etcd's log, events, members' logs, and reports that were replaced, only": (
+          one,
+        ) =>
           ((one.inputs["rules"] ?? []) as unknown[]).every((rule) => {
             const prefix = getAtPath(rule, "filter.prefix") ?? getAtPath(rule, "filter.and.prefix");
             const replaced = getAtPath(rule, "noncurrentVersionExpiration");
             return (
               prefix === "events/" ||
+              prefix === "logs/" ||
               prefix === "backups/" ||
               String(prefix).startsWith("journal/") ||
               (getAtPath(rule, "expiration") === undefined &&

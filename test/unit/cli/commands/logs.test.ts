@@ -104,8 +104,14 @@ test("missing periods are named: before the first upload, between two, and befor
   store(old, 0, 60, [10]);
   store(old, 120, 180, [130]);
   assert.deepEqual((await run(`logs m1 --since ${time(-90)}`)).lines, [
-    ...[gap(-90, 0), machine(old), shown(10), gap(60, 120), shown(130)],
-    ...[gap(180, 310), machine(current), ...journal],
+    gap(-90, 0),
+    machine(old),
+    shown(10),
+    gap(60, 120),
+    shown(130),
+    gap(180, 310),
+    machine(current),
+    ...journal,
   ]);
 });
 
