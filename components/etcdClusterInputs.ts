@@ -101,7 +101,7 @@ export interface EtcdClusterInputs {
   domain?: pulumi.Input<string> | undefined;
   /**
    * Id of an existing private hosted zone for the members' names, which must contain `domain`; or
-   * `none` for no names, as in a VPC that another account shares. By default a zone is created.
+   * `none` for no names, as in a VPC that another account shares. Defaults to a new zone.
    */
   hostedZone?: pulumi.Input<string> | undefined;
   /**
@@ -192,9 +192,8 @@ export interface EtcdClusterInputs {
   logLevel?: LogLevel;
   /**
    * Version of etcd, changed by one minor at a time. A new cluster gets the package's default,
-   * or the version of `artifacts.etcd`; an existing cluster keeps its version. 3.5 and 3.6 get a
-   * warning, because they can lose acknowledged writes, and so do patches older than 3.7.3. Those
-   * older than 3.5.33, 3.6.14 and 3.7.1 are refused.
+   * or the version of `artifacts.etcd`; an existing cluster keeps its version. Old versions get a
+   * warning or are refused: docs/upgrades.md lists them.
    */
   etcdVersion?: string | undefined;
   /**
@@ -207,7 +206,7 @@ export interface EtcdClusterInputs {
   /**
    * Whether members reboot when an update needs it, as a new kernel does: one at a time, while all
    * others are healthy, the leader last. Otherwise `status` reports that a reboot is needed.
-   * Defaults to true, except in a cluster of one and in clusters from before this setting.
+   * Defaults to true in a new cluster of three or more.
    */
   rebootForUpdates?: boolean | undefined;
   /**
@@ -217,8 +216,7 @@ export interface EtcdClusterInputs {
    */
   maintenanceWindow?: string | undefined;
   /**
-   * Validity of certificates in days, 30 to 1825. Defaults to 1825 for members' certificates, and
-   * to 365 for clients'.
+   * Validity of certificates in days, 30 to 1825. Defaults to 365 for clients, 1825 for members.
    */
   certificateValidityDays?: number | undefined;
   /**
@@ -272,10 +270,9 @@ export interface EtcdClusterInputs {
   /** Alarms and a dashboard in CloudWatch. On by default, with a new topic. */
   monitoring?: MonitoringInputs | undefined;
   /**
-   * ARN of an existing KMS key, in the cluster's region, for disks, secrets, bucket and topic. By
-   * default the cluster creates one. The key policy must allow the auto scaling service and
-   * CloudWatch: docs/security.md has the statements. It cannot change later, because volumes keep
-   * their key.
+   * ARN of an existing KMS key, in the cluster's region, for disks, secrets, bucket and topic.
+   * Defaults to a new key. The key policy must allow the auto scaling service and CloudWatch:
+   * docs/security.md has the statements. It cannot change later, because volumes keep their key.
    */
   kmsKeyArn?: pulumi.Input<string> | undefined;
   /**
@@ -346,7 +343,7 @@ export interface ClientCertificateOptions {
 /** How SSH reaches the members. */
 export interface BastionInputs {
   /**
-   * Whether the cluster creates a bastion. Defaults to true, or with `host` to false. Without a
+   * Whether the cluster creates a bastion. Defaults to true, unless `host` is set. Without a
    * bastion, the machine that runs Pulumi needs Python 3.7 or later and `ssh-keyscan`.
    */
   create?: boolean | undefined;
@@ -401,7 +398,7 @@ export interface RecoveryArgs {
 export interface BackupInputs {
   /**
    * Minutes between backups, which the leader uploads to the bucket, 1 to 1440. Defaults to 120,
-   * and to 15 with `journalSeconds: 0`.
+   * or 15 without the log.
    */
   everyMinutes?: number | undefined;
   /**
@@ -461,7 +458,7 @@ export interface MonitoringInputs {
   scrapeCidrs?: pulumi.Input<pulumi.Input<string>[]> | undefined;
   /**
    * Whether the agents send their metrics to CloudWatch, which the alarms need. Defaults to
-   * `enabled`; in a cluster that was created before this setting existed, to true.
+   * `enabled` in a new cluster.
    */
   agentMetrics?: boolean | undefined;
   /**

@@ -1,4 +1,12 @@
-/** Lets settings be outputs: the safety check waits for them, and treats them as plain values. */
+/**
+ * Lets the settings that `plan/settings/lateValues.ts` lists be outputs, and still get every check.
+ * The constructor validates with placeholders. The safety check then awaits the outputs and
+ * validates again, so records and messages have the real values.
+ *
+ * Resources read these settings through `LateSettings`, never from `options`; those that are named
+ * after a value are constructed late. Only ids and ARNs depend on their source: before Pulumi
+ * replaces a source, it would delete the desired states that depend on it.
+ */
 
 import * as pulumi from "@pulumi/pulumi";
 

@@ -166,7 +166,8 @@ export class ClusterRunRecords {
   /**
    * Aborts a preview that has found no record, although an earlier run has created the stash that
    * ends a run. Every guard has then taken a running cluster for a new one. In an update, the stash
-   * has an id either way.
+   * has an id either way. A standalone part has no such check: its first run can end with resources
+   * and without a record.
    */
   private async requireEarlierRecords(registrations: readonly Registration[]): Promise<void> {
     const { run, members } = await this.state;

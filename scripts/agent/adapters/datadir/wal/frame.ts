@@ -17,7 +17,8 @@ const maxFrameOverheadBytes = 8 + 3 * 6 + 7;
 
 /**
  * Encodes consecutive WAL records into one buffer. The leader's agent frames every entry, so
- * nothing is allocated per record.
+ * nothing is allocated per record: with the agent's small heap, that garbage would trigger a full
+ * collection every second, and take CPU time from etcd.
  */
 export class WalFrameBuffer {
   #buffer = Buffer.alloc(0);
