@@ -175,14 +175,31 @@ function formatNodeGroupSection() {
   ].join("\n\n");
 }
 
+/** Arguments that mean the same for a part as for `EtcdCluster`, whose page describes them. */
+const sharedPartArguments = new Set([
+  "region",
+  "zones",
+  "vpcCidr",
+  "egress",
+  "existingNetwork",
+  "certificateValidityDays",
+  "certificateRenewalDays",
+  "certificateAuthorities",
+  "clientCertificates",
+  "kmsKeyArn",
+  "tags",
+  "objectTags",
+]);
+
 /**
  * Formats a section for an interface, followed by sections for the interfaces that it refers to.
+ * Members whose names are in `shared` are only named.
  */
-function formatInterfaceSections(first, seen) {
+function formatInterfaceSections(first, seen, shared = new Set()) {
   if (seen.has(first)) return [];
   seen.add(first);
   const members = listPublicMembers(first);
-  const items = members.map((member) => {
+  const items = members.flatMap((member) => {
     const optional = member.questionToken === undefined ? "" : "?";
     if (optional !== "" && !/\b(by|off by|defaults?|required)\b/i.test(getDocstringLine(member))) {
       throw new Error(`${first}.${member.name.getText()}: the comment does not say its default`);
@@ -190,9 +207,20 @@ function formatInterfaceSections(first, seen) {
     const type = ts.isMethodDeclaration(member)
       ? `(${member.parameters.map((each) => each.getText()).join(", ")}) => ${formatTypeNode(member.type)}`
       : formatTypeNode(member.type);
+    if (shared.has(member.name.getText())) return [];
     return `- \`${member.name.getText()}${optional}: ${type}\`. ${getDocstringLine(member)}`;
   });
-  const heading = `## ${first}\n\n${getDocstringParagraphs(findTypeDeclaration(first))}\n\n${items.join("\n")}`;
+  const named = members.map(({ name }) => name.getText()).filter((name) => shared.has(name));
+  if (named.length > 0) {
+    items.push(
+      `- As in [\`EtcdCluster\`](etcdCluster.md): ${named.map(formatInlineCode).join(", ")}.`,
+    );
+  }
+  const description =
+    first === "EtcdCluster"
+      ? "[Architecture](../internals/architecture.md) shows what it creates."
+      : getDocstringParagraphs(findTypeDeclaration(first));
+  const heading = `## ${first}\n\n${description}\n\n${items.join("\n")}`;
   const next = members.flatMap((member) =>
     [member, ...(member.parameters ?? [])].flatMap(({ type }) =>
       listReferencedInterfaces(type?.getText() ?? ""),
@@ -264,6 +292,7 @@ function renderReferencePages() {
           ...formatInterfaceSections(
             part + (typeDeclarationsByName.has(`${part}Inputs`) ? "Inputs" : "Args"),
             seen,
+            sharedPartArguments,
           ),
         ]),
         formatNodeGroupSection(),
