@@ -12,13 +12,9 @@ test("CONTRIBUTING.md has commands that can be tried", () => {
 
 for (const block of blocks) {
   test(block.trim(), async () => {
-    // Without this a runner inside the runner reports to the outer one, and succeeds whatever
-    // happens.
-    const env = { NODE_TEST_CONTEXT: "" };
-    const { code, stdout, stderr } = await run("bash", ["-euc", block], {
-      env,
-      timeoutSeconds: 240,
-    });
+    // With this variable, even an empty one, `node --test` runs no file, and succeeds.
+    const args = ["-u", "NODE_TEST_CONTEXT", "bash", "-euc", block];
+    const { code, stdout, stderr } = await run("env", args, { timeoutSeconds: 240 });
     assert.equal(code, 0, `${stdout}\n${stderr}`);
   });
 }
