@@ -28,6 +28,7 @@ import {
 import { SshSession, sshFailureExitCode } from "../remote/sshSession.ts";
 import { requireMember, findClientTls, type ClusterStackOutputs } from "../stack/outputs.ts";
 import { addStackFlagsToCommands } from "../stack/suggestedCommands.ts";
+import { decodeText } from "../terminal/decodeText.ts";
 import { describeInterruption, setInterruptionReport } from "../terminal/interruption.ts";
 import { UsageError } from "../terminal/errors.ts";
 import { printResult, printProgress } from "../terminal/output.ts";
@@ -132,7 +133,7 @@ function collectTlsFiles(
   const files: Record<string, string> = {};
   for (const flag of flags) {
     const path = /^--(?:dest-)?(?:cacert|cert|key)=(.+)/s.exec(flag)?.[1];
-    if (path !== undefined && existsSync(path)) files[flag] = readFileSync(path, "utf8");
+    if (path !== undefined && existsSync(path)) files[flag] = decodeText(readFileSync(path));
   }
   const tls = findClientTls(stack);
   if (tls === undefined || flags.some((flag) => /^--(cert|key)=/.test(flag))) return files;

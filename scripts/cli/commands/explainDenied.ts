@@ -1,6 +1,6 @@
 /** `explain-denied`: explains the access-denied errors in the output of `pulumi up`. */
 
-import { text } from "node:stream/consumers";
+import { buffer } from "node:stream/consumers";
 import { stripVTControlCharacters } from "node:util";
 import { STS } from "@aws-sdk/client-sts";
 import { z } from "zod";
@@ -10,8 +10,10 @@ import {
   formatAccessDenial,
   type AccessDenial,
 } from "../../../components/contract/util/denial.ts";
+import { decodeText } from "../terminal/decodeText.ts";
 import { exitCodes, printResult, printJson } from "../terminal/output.ts";
 import { escapeControlCharacters } from "../terminal/untrustedText.ts";
+import { listUnwrappedTexts } from "../terminal/wrappedLines.ts";
 import { readFile } from "node:fs/promises";
 import { getAwsClientConfig } from "../aws/credentials.ts";
 import { activateTargetCluster } from "../stack/target.ts";
@@ -99,11 +101,27 @@ function formatFindings(denials: readonly ExplainedDenial[], others: readonly st
   );
 }
 
+/** Counts the actions, policies and encoded messages that can be read from the text's denials. */
+function countDenialFacts(output: string): number {
+  return parseAccessDenials(output)
+    .flatMap(({ action, policy, encoded }) => [action, policy, encoded])
+    .filter((fact) => fact !== undefined).length;
+}
+
+/** Undoes what saving or pasting has done to the output: encoding, colours, spaces and wrapping. */
+function restoreOutput(bytes: Buffer): string {
+  const plain = stripVTControlCharacters(decodeText(bytes))
+    .replace(/\p{Zs}/gu, " ")
+    .replace(/[\u00ad\u200b\u2060\ufeff]/g, "")
+    .replace(/[“”]/g, '"');
+  return listUnwrappedTexts(plain).reduce((best, each) =>
+    countDenialFacts(each) > countDenialFacts(best) ? each : best,
+  );
+}
+
 /** Reads standard input if no file is given. */
 export async function runExplainDeniedCommand(file?: string, json = false): Promise<number> {
-  const output = stripVTControlCharacters(
-    file === undefined ? await text(process.stdin) : await readFile(file, "utf8"),
-  );
+  const output = restoreOutput(await (file === undefined ? buffer(process.stdin) : readFile(file)));
   const { AWS_REGION, AWS_DEFAULT_REGION } = process.env;
   await activateTargetCluster({ region: AWS_REGION || AWS_DEFAULT_REGION || undefined });
   const denials: ExplainedDenial[] = [];

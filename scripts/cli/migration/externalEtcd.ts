@@ -4,6 +4,7 @@ import { readFileSync } from "node:fs";
 import { createSecureContext } from "node:tls";
 import { errorMessage } from "../../../components/contract/util/errorMessage.ts";
 import { describeFailures } from "../../../components/contract/util/retry.ts";
+import { decodeText } from "../terminal/decodeText.ts";
 import { UsageError } from "../terminal/errors.ts";
 import {
   FailoverEtcdClient,
@@ -56,7 +57,7 @@ function readTlsFromEnv(
   const [ca, cert, key] = etcdctlTlsEnvNames.map((name) => {
     const path = environment[name] ?? "";
     try {
-      return path === "" ? undefined : readFileSync(path);
+      return path === "" ? undefined : Buffer.from(decodeText(readFileSync(path)));
     } catch (error) {
       // Do not print the variable's value: the user may have put the private key itself there.
       const { code = "" } = error as NodeJS.ErrnoException;

@@ -1,10 +1,11 @@
 /** Tests what `etcd-cluster explain-denied` prints, with a stand-in for STS. */
 
 import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { after, test } from "node:test";
+import { after, describe, mock, test } from "node:test";
 import { STS } from "@aws-sdk/client-sts";
 import { runExplainDeniedCommand } from "../../../../scripts/cli/commands/explainDenied.ts";
 import { capture } from "../capture.ts";
@@ -14,9 +15,12 @@ after(() => {
   rmSync(folder, { recursive: true });
 });
 
-async function explainOutput(lines: readonly string[], json = false): Promise<string> {
+const explainOutput = (lines: readonly string[], json = false): Promise<string> =>
+  explainFile(lines.join("\n"), json);
+
+async function explainFile(content: string | Buffer, json = false): Promise<string> {
   const file = join(folder, "up.log");
-  writeFileSync(file, lines.join("\n"));
+  writeFileSync(file, content);
   const { result, text } = await capture(() => runExplainDeniedCommand(file, json));
   assert.equal(result, 0);
   return text;
@@ -75,4 +79,74 @@ test("what EC2 only encodes is decoded, and an unknown answer is shown as it cam
   ]) {
     assert.equal(await explainOutput([line]), `${line}\n  ${description}\n  ${decoded}\n`);
   }
+});
+
+describe("a saved or pasted log gives the same result as the clean one", () => {
+  const user = "User: arn:aws:sts::123456789012:assumed-role/deploy/ada is not authorized to";
+  const log = `Diagnostics:
+  aws:ec2:Volume (etcd-m1):
+    error: 1 error occurred:
+    \t* creating EBS Volume: api error UnauthorizedOperation: You are not authorized to perform this operation. ${user} perform: ec2:CreateVolume on resource: arn:aws:ec2:eu-central-1:123456789012:volume/* with an explicit deny in a service control policy. Encoded authorization failure message: ${"aB3_c-9xY".repeat(45)}
+
+  aws:s3:Bucket (café):
+    error: creating S3 Bucket (café): api error AccessDenied: ${user} perform: s3:CreateBucket on resource: "arn:aws:s3:::shop" because no identity-based policy allows the s3:CreateBucket action
+    ${expired}
+    \t${denied}
+    error: update failed
+`;
+  const utf16 = Buffer.from(`\ufeff${log.replaceAll("\n", "\r\n")}`, "utf16le");
+  const fold = (input: string, ...flags: string[]): string =>
+    execFileSync("fold", flags, { input, encoding: "utf8" });
+
+  async function assertSameResult(changed: string | Buffer, clean = log): Promise<void> {
+    const decode = mock.method(
+      STS.prototype,
+      "decodeAuthorizationMessage",
+      (input: { EncodedMessage: string }) =>
+        Promise.resolve({ DecodedMessage: JSON.stringify(input) }),
+    );
+    try {
+      const expected = await explainFile(clean);
+      assert.match(expected, /"Action":"s3:CreateBucket","Resource":"arn:aws:s3:::shop"/);
+      assert.equal(await explainFile(changed), expected);
+    } finally {
+      decode.mock.restore();
+    }
+  }
+
+  for (const [name, changed] of Object.entries({
+    "UTF-16": utf16,
+    "UTF-16, big-endian": Buffer.from(utf16).swap16(),
+    "a byte order mark": `\ufeff${log}`,
+    CRLF: log.replaceAll("\n", "\r\n"),
+    "no-break spaces": log.replaceAll(" ", "\u00a0"),
+    "curly quotes": log.replace(/"(.*)"/, "“$1”"),
+  })) {
+    test(name, () => assertSameResult(changed));
+  }
+
+  // fold counts bytes, so these logs are ASCII.
+  const ascii = log.replaceAll("é", "e");
+  const widths = Array.from({ length: 61 }, (_, at) => `-w${72 + at}`);
+  for (const [name, wrap] of Object.entries({
+    "wrapped at a column": (width: string) => fold(ascii, width),
+    "wrapped between words": (width: string) => fold(ascii, "-s", width),
+  })) {
+    test(name, async () => {
+      for (const width of widths) await assertSameResult(wrap(width), ascii);
+    });
+    test(`${name}, without trailing spaces`, async () => {
+      for (const width of widths) await assertSameResult(wrap(width).replace(/ +$/gm, ""), ascii);
+    });
+  }
+
+  test("one message that is wrapped once", async () => {
+    const line = `${user} perform: s3:CreateBucket on resource: arn:aws:s3:::shop because no identity-based policy allows it`;
+    await assertSameResult(fold(line, "-w100"), line);
+    await assertSameResult(fold(line, "-s", "-w100").replace(" \n", "\n"), line);
+  });
+});
+
+test("the longest line of a log that is not wrapped stays apart from the next", async () => {
+  assert.equal(await explainOutput([denied, "Resources:"]), `${denied}\n  ${description}\n`);
 });

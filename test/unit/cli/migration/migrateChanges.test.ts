@@ -1,6 +1,9 @@
 /** Tests how a move finds differences and groups them into transactions. */
 
 import assert from "node:assert/strict";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { describe, it } from "node:test";
 import fc from "fast-check";
 import {
@@ -232,6 +235,16 @@ describe("the other etcd's address and certificates", () => {
       ETCDCTL_CACERT: import.meta.filename,
     });
     assert.deepEqual(endpoints, ["https://a:1", "https://[::1]:2"]);
+  });
+  it("may have a CA file that PowerShell has written", (context) => {
+    const folder = mkdtempSync(join(tmpdir(), "etcd-ca-"));
+    context.after(() => {
+      rmSync(folder, { recursive: true });
+    });
+    const file = join(folder, "ca.crt");
+    writeFileSync(file, "\ufeff-----BEGIN CERTIFICATE-----\r\n", "utf16le");
+    const { credentials } = parseConnectionConfig("a:1", { ETCDCTL_CACERT: file });
+    assert.equal(credentials?.rootCertificate.toString(), "-----BEGIN CERTIFICATE-----\n");
   });
   it("are told from a file, and never repeated with a password", () => {
     const typed = ["10.0.0.4:2379", "a:1,b:2", "unix://a", "snapshot.db", "./a:1", "etcd-10:00.db"];
