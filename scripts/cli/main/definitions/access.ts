@@ -22,7 +22,7 @@ export function addAccessCommands(program: Command): void {
   defineClusterCommand(program, "connect [command...]", {
     summary: "run a local shell or program with a tunnel to the cluster",
     description:
-      "Opens a tunnel to every member through the bastion, and runs your shell, or a program, with ETCDCTL_ENDPOINTS, ETCDCTL_CACERT, ETCDCTL_CERT and ETCDCTL_KEY set. The keys are kept in a private folder that is removed afterwards. Your own `etcdctl lock` does not end its program when the lock is lost; `etcd-cluster etcdctl -- lock` does.",
+      "Opens a tunnel to every member through the bastion, and runs your shell, or a program, with ETCDCTL_ENDPOINTS, ETCDCTL_CACERT, ETCDCTL_CERT and ETCDCTL_KEY set. The keys are kept in a private folder that is removed afterwards. Your own `etcdctl lock` does not end its program when the lock is lost; `etcd-cluster etcdctl -- lock` does. Leave out etcdctl's --cluster: it follows the members' own addresses out of the tunnel, so `endpoint health` reports healthy members as unhealthy.",
     examples: [
       "connect",
       "connect --user app -- etcdctl get /app/config",

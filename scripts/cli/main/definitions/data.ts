@@ -185,7 +185,7 @@ function addBackupCommands(parent: Command): void {
   defineClusterCommand(parent, "download [key]", {
     summary: "download a backup to a local file",
     description:
-      "Downloads the newest backup, or the one with a key of `backup list`, verifies its hash, and prints the file's name. The file is an etcd snapshot with all keys and values, for `etcdutl snapshot restore`. Needs no SSH.",
+      "Downloads the newest backup, or the one with a key of `backup list`, verifies its hash, and prints the file's name. The file is an etcd snapshot with all keys and values, for `etcdutl snapshot restore`. `etcd-cluster runbook read-a-backup-locally` shows how to read it, also with access control. Needs no SSH.",
     examples: ["backup download", "backup download --output prod.db"],
   })
     .option("-o, --output <file>", "the file to create (default: etcd-backup-<time>.db)")

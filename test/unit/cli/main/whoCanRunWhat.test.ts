@@ -8,7 +8,9 @@ import { createHash } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, beforeEach, test } from "node:test";
+import { gzipSync } from "node:zlib";
 import { execa } from "execa";
+import { buildLogKey } from "../../../../components/contract/stored/memberLogs.ts";
 import { description } from "../../../support/operatorStack.ts";
 import { findLeastPolicy, type AwsCall } from "../../../support/peopleAccess.ts";
 import { poll } from "../../../support/poll.ts";
@@ -41,7 +43,8 @@ const loginByRole: Record<string, string> = { viewer: "--operator vic", admin: "
 
 const hash = createHash("sha256").update("data").digest("hex");
 const one = "1".padStart(16, "0");
-const objects: Record<string, string> = {
+const logName = { since: 1000, until: 2000, instanceId: "i-1", units: ["etcd"] };
+const objects: Record<string, string | Buffer> = {
   "description.json": JSON.stringify(description),
   "control/cluster.json": JSON.stringify({
     clusterUid: crypto.randomUUID(),
@@ -49,9 +52,11 @@ const objects: Record<string, string> = {
     source: { kind: "new" },
   }),
   "events/m1/1.json": "[]",
+  [buildLogKey("m1", logName)]: gzipSync("1500 etcd a stored line\n"),
   [`backups/m1/g000001-t0000000001-i${one}-r${one}-20260101T000000Z-${hash}.db`]: "data",
 };
-const parseObjectKey = (url: string): string => /^\/[^/]+\/([^?]*)/.exec(url)?.[1] ?? "";
+const parseObjectKey = (url: string): string =>
+  decodeURIComponent(/^\/[^/]+\/([^?]*)/.exec(url)?.[1] ?? "");
 
 beforeEach(() => {
   shell.reset([]);
