@@ -37,7 +37,8 @@ export class LogSelector {
     // journald splits a line at 48 KiB, and may drop the part that names its level. Each later part
     // lacks a newline, or else ends the JSON.
     const isCut = ["line-max", "eof", "pid-change"].includes(read("_LINE_BREAK"));
-    const isLaterPart = own === "etcd" && level === undefined && (isCut || message.endsWith("}"));
+    const endsJson = message.endsWith("}") && message.includes('"');
+    const isLaterPart = own === "etcd" && level === undefined && (isCut || endsJson);
     if (level === "debug" || isLaterPart) return;
     const at = Number(read("__REALTIME_TIMESTAMP")) / 1000;
     const source = `${read("_HOSTNAME")} ${read("SYSLOG_IDENTIFIER")}${read("_PID").replace(/.+/, "[$&]")}`;

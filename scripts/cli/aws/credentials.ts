@@ -75,9 +75,12 @@ export function getAwsClientConfig(
  * The configuration for a client whose requests and answers are small. Without these timeouts, one
  * call over a dead link hangs for minutes. A transfer over a slow link could not keep to them.
  */
-export function getAwsApiConfig(retryMode: AwsRetryMode = "patient"): AwsClientConfig {
+export function getAwsApiConfig(
+  retryMode: AwsRetryMode = "patient",
+  maxMs?: number,
+): AwsClientConfig {
   const config = getAwsClientConfig(retryMode);
-  const timeouts = { connectionTimeout: 10_000, socketTimeout: 15_000 };
+  const timeouts = { connectionTimeout: maxMs ?? 10_000, socketTimeout: maxMs ?? 15_000 };
   return { ...config, requestHandler: { ...config.requestHandler, ...timeouts } };
 }
 

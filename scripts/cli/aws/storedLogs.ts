@@ -19,7 +19,7 @@ export async function listLogObjects(
   { since, until }: logs.LogPeriod,
 ): Promise<LogObject[]> {
   await signInEarlyForMfa();
-  const client = createS3Client(getAwsApiConfig("quick"));
+  const client = createS3Client(getAwsApiConfig("quick", 4000));
   const download = async (Key: string): Promise<Uint8Array | Error> => {
     try {
       const Range = `bytes=0-${logs.maxLogUploadBytes}`;

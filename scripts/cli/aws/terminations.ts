@@ -11,7 +11,7 @@ export async function readTerminations(
   since: number,
   until = Infinity,
 ): Promise<EventWithAuthor[]> {
-  const client = new AutoScalingClient(getAwsApiConfig("quick"));
+  const client = new AutoScalingClient(getAwsApiConfig("quick", 4000));
   const pages = paginateDescribeScalingActivities({ client }, { AutoScalingGroupName: groupName });
   const events: EventWithAuthor[] = [];
   for await (const { Activities = [] } of pages) {

@@ -51,7 +51,7 @@ export async function runEventsCommand(options: EventsCommandOptions): Promise<n
     outcome === undefined ? text : `${text}: ${outcomeLabels.get(outcome) ?? outcome}`,
   ]);
   const emptyText =
-    found.problems.length === 0 ? "no events in this period" : "no events could be read";
+    stored.problems.length === 0 ? "no events in this period" : "no events could be read";
   if (options.json === true) printJson({ cluster: getClusterName(stack), ...found });
   else
     printResult(rows.length === 0 ? emptyText : formatTable(["TIME", "BY", "KIND", "EVENT"], rows));

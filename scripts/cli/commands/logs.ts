@@ -22,7 +22,7 @@ import {
   resolveTimeAt,
 } from "../terminal/time.ts";
 import { escapeControlCharacters } from "../terminal/untrustedText.ts";
-import { SshSession, sshFailureExitCode } from "../remote/sshSession.ts";
+import { SshSession } from "../remote/sshSession.ts";
 import { hasSshAccess, readStackOutputs, requireMember } from "../stack/outputs.ts";
 
 /** Parses short or full unit names into aliases; the default is all but the kernel. */
@@ -70,10 +70,10 @@ export function buildJournalTimeFlags(
   ];
 }
 
-/** Counts the entries in journalctl's output, and finds the time of the first. */
+/** Counts the entries in journalctl's output, and finds the first. Creates a missing file. */
 async function surveyJournal(file: string): Promise<{ count: number; firstAt: number }> {
   let [count, firstAt] = [0, Infinity];
-  for await (const line of createInterface({ input: createReadStream(file) }))
+  for await (const line of createInterface({ input: createReadStream(file, { flags: "a+" }) }))
     if (/^\d{4}-/.test(line) && count++ === 0) firstAt = Date.parse(line.split(" ", 1).join()) || 0;
   return { count, firstAt };
 }
@@ -91,7 +91,7 @@ async function printStoredLogs(bucket: string, member: string, query: LogQuery):
     if (end === 0 && query.live?.hasLines !== true)
       printProgress(`the bucket has no logs of ${member} for this period`);
     else if (query.live === undefined)
-      printProgress(`without SSH to ${member}, these are the stored logs; they end ${age}`);
+      printProgress(`without ${member}'s journal, these are the stored logs; they end ${age}`);
     return end > 0;
   } catch (error) {
     printProgress(`stored logs, such as earlier machines', are left out: ${errorMessage(error)}`);
@@ -130,9 +130,8 @@ export async function runLogsCommand(member: string, values: LogsCommandOptions)
   const file = join(session.folder, "journal");
   const readJournal = async (): Promise<number> => session.interactive(name, command, { file });
   const code = await progressReporter.during(`reading ${name}'s journal`, readJournal);
-  if (code === sshFailureExitCode && !session.hasLoggedIn(name))
-    return (await printStored(name)) ? exitCodes.ok : code;
   const { count, firstAt } = await surveyJournal(file);
+  if (code !== 0 && count === 0 && (await printStored(name))) return exitCodes.ok;
   if (code === 0 && count < maxLines) {
     const { instanceId } = await queryGroupInstance(requireMember(stack, name).groupName);
     const live = { machine: instanceId ?? "that runs now", hasLines: count > 0 };
@@ -141,5 +140,7 @@ export async function runLogsCommand(member: string, values: LogsCommandOptions)
     if ((await printStored(name, older)) && count === 0) return code;
   }
   await streamResult(createReadStream(file, "utf8").map(escapeControlCharacters));
+  if (count >= maxLines && values.since !== undefined)
+    printProgress(`these are the last ${count} lines; --lines all includes earlier machines`);
   return code;
 }

@@ -113,7 +113,7 @@ export async function* formatStoredLogs(
       [excess, machine] = [-1, section.instanceId];
     }
     const end = objects.at(-1)?.until ?? until;
-    const isGap = live?.hasLines === true || until - end > uploadDelayMs;
+    const isGap = live?.hasLines === true || Date.now() - end > uploadDelayMs;
     if (isGap && machine !== live?.machine) yield formatGap(end, until);
   } finally {
     // Even after a failure, the journal must not pass for an earlier machine's.

@@ -52,7 +52,7 @@ test.each([
 test("a flood hides neither the agent's lines, nor a crash, nor the newest lines", () => {
   const crash = [
     etcd('{"level":"panic","msg":"tocommit is out of range"}'),
-    etcd("panic: tocommit is out of range"),
+    etcd("panic: tocommit is out of range {Index:5}"),
     ...many(30_000, (at) => etcd(`\t/src/raft/log.go:${at} +0x1d`)),
     systemd("Main process exited"),
   ];

@@ -117,6 +117,7 @@ test("status, alarms, events and backup list run neither Pulumi nor ssh, and wri
   assert.deepEqual([...new Set(shell.calls.map((call) => call.split(" ")[2]))].sort(), [
     "DescribeAlarms",
     "DescribeAutoScalingGroups",
+    "DescribeScalingActivities",
     "GET",
     "GetCallerIdentity",
     "GetMetricStatistics",

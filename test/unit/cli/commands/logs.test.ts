@@ -131,7 +131,7 @@ test("without SSH, the bucket's lines are shown with their age; without those to
   assert.ok(lines.at(-1)?.startsWith(`-- No logs are stored from ${time(360)} to `));
   assert.match(
     stderr,
-    /^Connection timed out\nwithout SSH to m1, these are the stored logs; they end \d+ h ago$/,
+    /^Connection timed out\nwithout m1's journal, these are the stored logs; they end \d+ h ago$/,
   );
   assert.equal((await run("logs m1 --follow")).code, 255);
   objects.clear();
@@ -140,6 +140,31 @@ test("without SSH, the bucket's lines are shown with their age; without those to
     lines: [""],
     stderr: "Connection timed out\nthe bucket has no logs of m1 for this period",
   });
+});
+
+test("a member that fails after the login counts as not reached", async () => {
+  for (const code of [1, 255]) {
+    shell.program("ssh", `: > "$ETCD_LOGGED_IN"; exit ${code}`);
+    const ran = await run("logs m1 -n 1");
+    assert.deepEqual([ran.code, ran.lines.slice(0, 2)], [0, [machine(current), shown(311)]]);
+  }
+});
+
+test("a dead machine's last minute is a gap, also with --until", async () => {
+  setJournal();
+  assert.deepEqual((await run(`logs m1 -n 1 --until ${time(270)}`)).lines, [
+    machine(old),
+    shown(200),
+    gap(240, 270),
+  ]);
+});
+
+test("a period that --lines cuts short says so", async () => {
+  const { stderr } = await run(`logs m1 -n 3 --since ${time(0)}`);
+  assert.equal(
+    stderr.split("\n").at(-1),
+    "these are the last 3 lines; --lines all includes earlier machines",
+  );
 });
 
 test("a viewer, who may only list the bucket, gets the journal and a note", async () => {

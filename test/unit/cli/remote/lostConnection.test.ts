@@ -74,7 +74,11 @@ for (const [line, call, expected] of [
       "  next: it is safe to repeat",
     ],
   ],
-  ["logs m1", "journalctl", [255, "m1: the connection was lost"]],
+  [
+    "logs m1",
+    "journalctl",
+    [255, "m1: the connection was lost", "the bucket has no logs of m1 for this period"],
+  ],
   [
     "ssh m1 uptime",
     "uptime",
