@@ -1,27 +1,39 @@
-/** Tests the npm package in every common kind of Pulumi project. */
+/** Tests the npm package in every common kind of Pulumi project, and every way of installing it. */
 
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { after, before, test } from "node:test";
+import { after, test } from "node:test";
 
 import { chosen } from "../../../scripts/build/testRunner/chosen.ts";
 import { pack } from "./harness/packed.ts";
 import { Workshop } from "./harness/workshop.ts";
+import { InstallSite } from "./harness/installSite.ts";
+import { installWays } from "./installWays.ts";
 import { kinds } from "./kinds.ts";
 
 const scratch = mkdtempSync(join(tmpdir(), "etcd-projects-"));
-let workshop: Workshop;
-before(async () => {
-  workshop = await Workshop.create(await pack(scratch));
-});
+let workshop: Promise<Workshop> | undefined;
+let site: Promise<InstallSite> | undefined;
 after(async () => {
-  await workshop.remove();
+  await (await workshop)?.remove();
+  (await site)?.close();
   rmSync(scratch, { recursive: true });
 });
 
-for (const name of chosen(Object.keys(kinds), process.env["PROJECT"] ?? "")) {
-  const kind = kinds[name];
-  if (kind === undefined) continue;
-  test(`${name}: a project that ${kind.about}`, () => workshop.check(name, kind));
+const names = Object.keys({ ...kinds, ...installWays });
+for (const name of chosen(names, process.env["PROJECT"] ?? "")) {
+  const [kind, way] = [kinds[name], installWays[name]];
+  if (kind !== undefined) {
+    test(`${name}: a project that ${kind.about}`, async () => {
+      workshop ??= pack(scratch).then((tarball) => Workshop.create(tarball));
+      await (await workshop).check(name, kind);
+    });
+  }
+  if (way !== undefined) {
+    test(`${name}: ${way.about}`, async () => {
+      site ??= InstallSite.create(scratch);
+      await way.check((await site).createProject(name));
+    });
+  }
 }

@@ -17,7 +17,7 @@ export interface Packages {
  * The package managers: where each lies among those that managers/ pins, and how it installs
  * without the packages' own scripts, which fetch what the lab has.
  */
-const managers: Readonly<
+export const managers: Readonly<
   Record<Packages["manager"], { readonly program?: string; readonly install: readonly string[] }>
 > = {
   npm: { install: ["--ignore-scripts", "--no-audit", "--no-fund", "--loglevel=error"] },
@@ -62,7 +62,7 @@ export function installer(tarball: string, scratch: string): Installer {
 }
 
 /** Installs the package managers other than npm; returns their folder. */
-async function otherManagers(scratch: string): Promise<string> {
+export async function otherManagers(scratch: string): Promise<string> {
   const folder = join(scratch, "managers");
   cpSync(join(repository, "test/e2e/projects/managers"), folder, { recursive: true });
   await must("npm", ["ci", "--no-audit", "--no-fund", "--loglevel=error"], {
