@@ -11,7 +11,7 @@ groups:
           cluster: "etcd"
         annotations:
           summary: "The cluster has no leader, or no member sends metrics. Without a leader, etcd accepts no writes and answers only serializable (possibly stale) reads."
-          description: "`etcd-cluster status` shows what every member is waiting for. If a quorum of machines is alive, they elect a leader within seconds; if not, recovery starts once every member has written its state to the bucket: at once if a majority has lost its data, otherwise after `recovery.quorumLossSeconds`. If clients are still served, the zone of the only NAT gateway may be down, which silences the metrics."
+          description: "`etcd-cluster status` shows what every member is waiting for. If a quorum of machines is alive, they elect a leader within seconds; if not, recovery starts once every member has written its state to the bucket: at once if a majority has lost its data, otherwise after `recovery.quorumLossSeconds`. If a member stays silent, recovery waits for it: bring it back if you can, or else fence it and restore (docs/runbooks/restore.md#restore-without-a-quorum). If clients are still served, the zone of the only NAT gateway may be down, which silences the metrics."
           runbook: "docs/operations.md#no-leader"
       - alert: EtcdQuorumAtRisk
         expr: "(max without(etcd_cluster) (sum(up{job=\"etcd\",etcd_cluster=\"etcd\"}) < 3 or absent(up{job=\"etcd\",etcd_cluster=\"etcd\"})) and on() present_over_time(up{job=\"etcd\",etcd_cluster=\"etcd\"}[1d])) or ((sum(up{job=\"etcd\",etcd_cluster=\"\"}) < 3 or absent(up{job=\"etcd\",etcd_cluster=\"\"})) unless on() present_over_time(up{job=\"etcd\",etcd_cluster=\"etcd\"}[1d]))"
@@ -21,7 +21,7 @@ groups:
           cluster: "etcd"
         annotations:
           summary: "At most 2 of 3 members answer, or none sends metrics. If one more fails, etcd accepts no writes."
-          description: "`etcd-cluster status` says why the others do not answer: they are down (`member-down`), or clients have used up their connections (docs/runbooks/members.md#too-many-connections). Until they answer, stop no other member: no `pulumi up`, no reboot. Right after the cluster has grown, older samples may raise this alarm for two minutes."
+          description: "`etcd-cluster status` says why the others do not answer: they are down (`member-down`), their machines are being replaced (docs/runbooks/diagnose.md#why-was-a-machine-replaced), or clients have used up their connections (docs/runbooks/members.md#too-many-connections). Until they answer, stop no other member: no `pulumi up`, no reboot. Right after the cluster has grown, older samples may raise this alarm for two minutes."
           runbook: "docs/operations.md#quorum-at-risk"
       - alert: EtcdLeaderChanges
         expr: "(max without(etcd_cluster) (max(increase(etcd_server_leader_changes_seen_total{job=\"etcd\",etcd_cluster=\"etcd\"}[15m])) >= 4) and on() present_over_time(up{job=\"etcd\",etcd_cluster=\"etcd\"}[1d])) or ((max(increase(etcd_server_leader_changes_seen_total{job=\"etcd\",etcd_cluster=\"\"}[15m])) >= 4) unless on() present_over_time(up{job=\"etcd\",etcd_cluster=\"etcd\"}[1d]))"
@@ -31,7 +31,7 @@ groups:
           cluster: "etcd"
         annotations:
           summary: "The leader keeps changing. Writes stop during each election."
-          description: "Run `etcd-cluster events`: if an agent has moved the leader, a line `moved leadership` says why. For an election without such a line, look there for a crash or a new machine, and ask who ran `etcdctl move-leader`. Otherwise check `fsync-slow` and the CPU load of the machines, then the network between the zones. A rolling update of all members causes two changes at most, unless the database takes more than 2 s to hash."
+          description: "Run `etcd-cluster events`: if an agent has moved the leader, a line `moved leadership` says why. For an election without such a line, look there for a crash or a new machine (docs/runbooks/diagnose.md#why-was-a-machine-replaced), and ask who ran `etcdctl move-leader`. Otherwise check `fsync-slow` and the CPU load of the machines, then the network between the zones. A rolling update of all members causes two changes at most, unless the database takes more than 2 s to hash."
           runbook: "docs/operations.md#leader-changes"
       - alert: EtcdMembersUnexpected
         expr: "abs(etcdcluster_member_count_maximum{cluster=\"etcd\",member=\"\"} - 3) > 0"
@@ -61,7 +61,7 @@ groups:
           cluster: "etcd"
         annotations:
           summary: "The member sends no metrics, does not answer a linearizable read, or accepts no new connection."
-          description: "Run `etcd-cluster status`. If it says `too many connections`, the member is not down: follow docs/runbooks/members.md#too-many-connections. Otherwise read `etcd-cluster logs <name>`. A dead machine is replaced by its auto scaling group; if the new one does not start, `etcd-cluster status` says why (docs/runbooks/diagnose.md#no-machine-starts). If etcd runs but does not rejoin, the members' security group may have lost a rule for port 2380, which open connections hide until a restart: `pulumi up --refresh` puts it back."
+          description: "Run `etcd-cluster status`. If it says `too many connections`, the member is not down: follow docs/runbooks/members.md#too-many-connections. Otherwise read `etcd-cluster logs <name>`. A dead machine is replaced by its auto scaling group (docs/runbooks/diagnose.md#why-was-a-machine-replaced); if the new one does not start, `etcd-cluster status` says why (docs/runbooks/diagnose.md#no-machine-starts). If etcd runs but does not rejoin, the members' security group may have lost a rule for port 2380, which open connections hide until a restart: `pulumi up --refresh` puts it back."
           runbook: "docs/operations.md#member-down"
       - alert: EtcdMemberDistrusted
         expr: "etcdcluster_distrusted_maximum{cluster=\"etcd\",member!=\"\"} > 0"
@@ -81,7 +81,7 @@ groups:
           cluster: "etcd"
         annotations:
           summary: "A member's data volume has not answered for 30 s."
-          description: "`etcd-cluster status --verbose` names the member and its volume. While the others have a quorum it heals by itself: after two minutes it gets another machine, and if the volume hangs there too, another volume (docs/runbooks/members.md#after-a-volume-was-lost). Nothing is replaced if the others have no quorum, or if the member has abandoned a volume in the last six hours: look at `aws ec2 describe-volume-status --volume-ids <volume>`. If `io-enabled` has failed, EBS suspects inconsistent data, and the volume returns only after `aws ec2 enable-volume-io --volume-id <volume>`; then run `etcd-cluster verify`. Otherwise either wait or run `etcd-cluster replace-volume`."
+          description: "`etcd-cluster status --verbose` names the member and its volume. While the others have a quorum it heals by itself: after two minutes it gets another machine (docs/runbooks/diagnose.md#why-was-a-machine-replaced), and if the volume hangs there too, another volume (docs/runbooks/members.md#after-a-volume-was-lost). Nothing is replaced if the others have no quorum, or if the member has abandoned a volume in the last six hours: look at `aws ec2 describe-volume-status --volume-ids <volume>`. If `io-enabled` has failed, EBS suspects inconsistent data, and the volume returns only after `aws ec2 enable-volume-io --volume-id <volume>`; then run `etcd-cluster verify`. Otherwise either wait or run `etcd-cluster replace-volume`."
           runbook: "docs/operations.md#volume-hangs"
       - alert: EtcdWaiting
         expr: "max(etcdcluster_waiting_maximum{cluster=\"etcd\",member=\"\"}) > 0"

@@ -35,7 +35,7 @@ function defineQuorumAlarms({ size }: AlarmSettings): AlarmDefinition[] {
       meaning:
         "The cluster has no leader, or no member sends metrics. Without a leader, etcd accepts no writes and answers only serializable (possibly stale) reads.",
       action:
-        "`etcd-cluster status` shows what every member is waiting for. If a quorum of machines is alive, they elect a leader within seconds; if not, recovery starts once every member has written its state to the bucket: at once if a majority has lost its data, otherwise after `recovery.quorumLossSeconds`. If clients are still served, the zone of the only NAT gateway may be down, which silences the metrics.",
+        "`etcd-cluster status` shows what every member is waiting for. If a quorum of machines is alive, they elect a leader within seconds; if not, recovery starts once every member has written its state to the bucket: at once if a majority has lost its data, otherwise after `recovery.quorumLossSeconds`. If a member stays silent, recovery waits for it: bring it back if you can, or else fence it and restore (docs/runbooks/restore.md#restore-without-a-quorum). If clients are still served, the zone of the only NAT gateway may be down, which silences the metrics.",
       metric: "hasLeader",
       missingData: "breaching",
       scope: "cluster",
@@ -57,7 +57,7 @@ function defineQuorumAlarms({ size }: AlarmSettings): AlarmDefinition[] {
             severity: AlarmSeverity.critical,
             meaning: `At most ${computeQuorumSize(size)} of ${size} members answer, or none sends metrics. If one more fails, etcd accepts no writes.`,
             action:
-              "`etcd-cluster status` says why the others do not answer: they are down (`member-down`), or clients have used up their connections (docs/runbooks/members.md#too-many-connections). Until they answer, stop no other member: no `pulumi up`, no reboot. Right after the cluster has grown, older samples may raise this alarm for two minutes.",
+              "`etcd-cluster status` says why the others do not answer: they are down (`member-down`), their machines are being replaced (docs/runbooks/diagnose.md#why-was-a-machine-replaced), or clients have used up their connections (docs/runbooks/members.md#too-many-connections). Until they answer, stop no other member: no `pulumi up`, no reboot. Right after the cluster has grown, older samples may raise this alarm for two minutes.",
             metric: "rosterSeen",
             missingData: "breaching",
             scope: "cluster",
@@ -76,7 +76,7 @@ function defineQuorumAlarms({ size }: AlarmSettings): AlarmDefinition[] {
       severity: AlarmSeverity.warning,
       meaning: "The leader keeps changing. Writes stop during each election.",
       action:
-        "Run `etcd-cluster events`: if an agent has moved the leader, a line `moved leadership` says why. For an election without such a line, look there for a crash or a new machine, and ask who ran `etcdctl move-leader`. Otherwise check `fsync-slow` and the CPU load of the machines, then the network between the zones. A rolling update of all members causes two changes at most, unless the database takes more than 2 s to hash.",
+        "Run `etcd-cluster events`: if an agent has moved the leader, a line `moved leadership` says why. For an election without such a line, look there for a crash or a new machine (docs/runbooks/diagnose.md#why-was-a-machine-replaced), and ask who ran `etcdctl move-leader`. Otherwise check `fsync-slow` and the CPU load of the machines, then the network between the zones. A rolling update of all members causes two changes at most, unless the database takes more than 2 s to hash.",
       metric: "leaderChanges",
       scope: "acrossMembers",
       statistic: "Sum",
@@ -133,7 +133,7 @@ function defineMemberAlarms({ size }: AlarmSettings): AlarmDefinition[] {
       meaning:
         "The member sends no metrics, does not answer a linearizable read, or accepts no new connection.",
       action:
-        "Run `etcd-cluster status`. If it says `too many connections`, the member is not down: follow docs/runbooks/members.md#too-many-connections. Otherwise read `etcd-cluster logs <name>`. A dead machine is replaced by its auto scaling group; if the new one does not start, `etcd-cluster status` says why (docs/runbooks/diagnose.md#no-machine-starts). If etcd runs but does not rejoin, the members' security group may have lost a rule for port 2380, which open connections hide until a restart: `pulumi up --refresh` puts it back.",
+        "Run `etcd-cluster status`. If it says `too many connections`, the member is not down: follow docs/runbooks/members.md#too-many-connections. Otherwise read `etcd-cluster logs <name>`. A dead machine is replaced by its auto scaling group (docs/runbooks/diagnose.md#why-was-a-machine-replaced); if the new one does not start, `etcd-cluster status` says why (docs/runbooks/diagnose.md#no-machine-starts). If etcd runs but does not rejoin, the members' security group may have lost a rule for port 2380, which open connections hide until a restart: `pulumi up --refresh` puts it back.",
       metric: "healthy",
       missingData: "breaching",
       scope: "eachMember",
@@ -174,7 +174,7 @@ function defineMemberAlarms({ size }: AlarmSettings): AlarmDefinition[] {
       severity: AlarmSeverity.critical,
       meaning: "A member's data volume has not answered for 30 s.",
       action:
-        "`etcd-cluster status --verbose` names the member and its volume. While the others have a quorum it heals by itself: after two minutes it gets another machine, and if the volume hangs there too, another volume (docs/runbooks/members.md#after-a-volume-was-lost). Nothing is replaced if the others have no quorum, or if the member has abandoned a volume in the last six hours: look at `aws ec2 describe-volume-status --volume-ids <volume>`. If `io-enabled` has failed, EBS suspects inconsistent data, and the volume returns only after `aws ec2 enable-volume-io --volume-id <volume>`; then run `etcd-cluster verify`. Otherwise either wait or run `etcd-cluster replace-volume`.",
+        "`etcd-cluster status --verbose` names the member and its volume. While the others have a quorum it heals by itself: after two minutes it gets another machine (docs/runbooks/diagnose.md#why-was-a-machine-replaced), and if the volume hangs there too, another volume (docs/runbooks/members.md#after-a-volume-was-lost). Nothing is replaced if the others have no quorum, or if the member has abandoned a volume in the last six hours: look at `aws ec2 describe-volume-status --volume-ids <volume>`. If `io-enabled` has failed, EBS suspects inconsistent data, and the volume returns only after `aws ec2 enable-volume-io --volume-id <volume>`; then run `etcd-cluster verify`. Otherwise either wait or run `etcd-cluster replace-volume`.",
       metric: "volumeHangs",
       scope: "cluster",
       statistic: "Maximum",

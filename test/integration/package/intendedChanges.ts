@@ -41,6 +41,13 @@ const changesByLastRelease: Readonly<Record<string, readonly Intended[]>> = {
   ad8460f: [
     {
       op: "update",
+      type: "aws:cloudwatch/metricAlarm:MetricAlarm",
+      names: /-(no-leader|quorum-at-risk|leader-changes|member-down|volume-hangs)$/,
+      only: ["alarmDescription", ...[0, 1, 2, 3].map((at) => `metricQueries[${at}].period`)],
+      reason: "their texts name the runbooks for a replaced machine and a silent member",
+    },
+    {
+      op: "update",
       type: "aws:iam/rolePolicy:RolePolicy",
       names: /^etcd-m[123]/,
       only: ["policy"],
