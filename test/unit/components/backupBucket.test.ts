@@ -79,6 +79,13 @@ describe("bucket", () => {
         expiration: { days: 90 },
         noncurrentVersionExpiration: { noncurrentDays: 90 },
       },
+      {
+        id: "old-logs",
+        status: "Enabled",
+        filter: { prefix: "logs/" },
+        expiration: { days: 14 },
+        noncurrentVersionExpiration: { noncurrentDays: 1 },
+      },
       ...[1, 2, 3, 4, 5, 6, 7].map((number) => ({
         id: `recent-journal-m${number}`,
         status: "Enabled",

@@ -146,7 +146,9 @@ for (const [, cell = "", policy = "", role = ""] of rows) {
       for (const call of requests.map(parseAwsCall)) {
         if (!["viewerPolicy", policy].includes(await findLeastPolicy(call))) denied.push(call);
       }
-      assert.deepEqual(denied, []);
+      // `logs` tries the stored logs with any policy, and goes on if it is denied.
+      const storedLog = { action: "s3:GetObject", object: buildLogKey("m1", logName) };
+      assert.deepEqual(denied, command === "logs" && role === "viewer" ? [storedLog] : []);
     });
   }
 }
