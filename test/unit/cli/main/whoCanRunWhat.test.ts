@@ -30,7 +30,7 @@ const argumentsByCommand: Record<string, string> = {
   connect: "-- true",
   etcdctl: "get a",
   fence: "m1 --confirm dev",
-  logs: "m1",
+  logs: "m1 --lines all",
   "move-leader": "m1",
   replace: "m1 --confirm dev",
   "replace-volume": "m1 --confirm dev --timeout-seconds 1",
