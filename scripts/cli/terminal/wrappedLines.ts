@@ -14,6 +14,13 @@ const countColumns = (line: string): number =>
 const hasSeveralWords = (line: string): boolean => /\S\s+\S/.test(line);
 const getFirstWord = (line: string): string => /\S+/.exec(line)?.[0] ?? "";
 
+/** Whether both lines begin with a timestamp or with the same two words, as a log's records do. */
+function areSeparateRecords(line: string, next: string): boolean {
+  if ([line, next].every((each) => /^\W*(?:\d{4}-\d\d-|\d\d:\d\d:)/.test(each))) return true;
+  const start = /^\s*\S+\s+\S+\s/.exec(line)?.[0];
+  return start !== undefined && next.startsWith(start);
+}
+
 /** Whether a program that wraps between words has split one, at a hyphen or for its length. */
 function endsInsideWord(line: string, next: string, width: number): boolean {
   const lastWord = line.split(/\s/).at(-1) ?? "";
@@ -39,6 +46,7 @@ export function listUnwrappedTexts(text: string): string[] {
     return (
       line !== "" &&
       !messageStartPattern.test(next) &&
+      !areSeparateRecords(line, next) &&
       countColumns(line) + 1 + getFirstWord(next).length >= width
     );
   };

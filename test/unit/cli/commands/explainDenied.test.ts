@@ -150,3 +150,26 @@ describe("a saved or pasted log gives the same result as the clean one", () => {
 test("the longest line of a log that is not wrapped stays apart from the next", async () => {
   assert.equal(await explainOutput([denied, "Resources:"]), `${denied}\n  ${description}\n`);
 });
+
+test("lines that begin alike are messages of their own, also if they are equally long", async () => {
+  const upload = (name: string): string =>
+    `upload failed: ./${name} to s3://shop/${name} An error occurred (AccessDenied) when calling the PutObject operation: Access Denied`;
+  const stamped = [
+    "2026-12-17T15:03:10Z error: reading S3 Bucket (shop): api error AccessDenied: Access Denied",
+    "2026-12-17T15:03:11Z error: creating EC2 VPC: api error VpcLimitExceeded: too many VPCs here",
+    "2026-12-17T15:03:12Z Resources:",
+  ];
+  for (const [lines, denials, otherErrors] of [
+    [["a", "b", "c"].map(upload), ["a", "b", "c"].map(upload), []],
+    [stamped, [stamped[0]], [stamped[1]]],
+  ] as const) {
+    const found = JSON.parse(await explainOutput(lines, true)) as {
+      denials: { message: string }[];
+      otherErrors: string[];
+    };
+    assert.deepEqual(
+      [found.denials.map(({ message }) => message), found.otherErrors],
+      [denials, otherErrors],
+    );
+  }
+});
