@@ -1,5 +1,4 @@
 // The package's entry point: the compiled index.ts, or an error that says how to get it.
-require("./assertBuilt.cjs").assertBuilt("index.js");
 
 // Node looks for an ES module's named imports in this text before it runs any code. Without these
 // lines, a package that is not built would fail with "Named export not found".
@@ -17,4 +16,10 @@ exports.RecoveryMode = undefined;
 exports.TlsAuthority = undefined;
 exports.withEtcdMocks = undefined;
 
-module.exports = require("./dist/index.js");
+// Look for the file only after a failure: a user's bundle has the code, but no `dist` beside it.
+try {
+  module.exports = require("./dist/index.js");
+} catch (error) {
+  if (error.code === "MODULE_NOT_FOUND") require("./assertBuilt.cjs").assertBuilt("index.js");
+  throw error;
+}

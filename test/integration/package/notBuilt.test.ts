@@ -1,10 +1,11 @@
 /** Tests a package that was packed or installed without its build script. */
 
 import assert from "node:assert/strict";
-import { cpSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { after, before, test } from "node:test";
+import { build } from "esbuild";
 import { execa } from "execa";
 import * as api from "../../../components/index.ts";
 import { repositoryRoot } from "../../../lab/toolchain/engine.ts";
@@ -62,4 +63,16 @@ test("TypeScript's error names a file that says it", async () => {
     assert.equal(exitCode, 2);
     assert.ok(stdout.includes(`'${installed}/package-is-not-built.d.ts'`), stdout);
   }
+});
+
+test("a built package is not taken for one that is not, once a user has bundled it", async () => {
+  const built = join(scratch, "built");
+  cpSync(installed, built, { recursive: true });
+  mkdirSync(join(built, "dist"), { recursive: true });
+  writeFileSync(join(built, "dist/package.json"), '{ "type": "commonjs" }');
+  writeFileSync(join(built, "dist/index.js"), 'console.log("loaded");');
+  const outfile = join(scratch, "bundle.cjs");
+  await build({ entryPoints: [join(built, "entry.cjs")], outfile, bundle: true, platform: "node" });
+  const { exitCode, stdout, stderr } = await runNode(outfile);
+  assert.deepEqual([exitCode, stdout, stderr], [0, "loaded", ""]);
 });
