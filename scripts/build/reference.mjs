@@ -175,6 +175,12 @@ function formatNodeGroupSection() {
   ].join("\n\n");
 }
 
+/** A heading keeps the anchor that it had in 0.4.0, when its type's name ended in `Args`. */
+const formatHeading = (name) =>
+  name.endsWith("Inputs")
+    ? `## ${name}\n\n<a id="${name.replace(/Inputs$/, "Args").toLowerCase()}"></a>`
+    : `## ${name}`;
+
 /** Arguments that mean the same for a part as for `EtcdCluster`, whose page describes them. */
 const sharedPartArguments = new Set([
   "region",
@@ -220,7 +226,7 @@ function formatInterfaceSections(first, seen, shared = new Set()) {
     first === "EtcdCluster"
       ? "[Architecture](../internals/architecture.md) shows what it creates."
       : getDocstringParagraphs(findTypeDeclaration(first));
-  const heading = `## ${first}\n\n${description}\n\n${items.join("\n")}`;
+  const heading = `${formatHeading(first)}\n\n${description}\n\n${items.join("\n")}`;
   const next = members.flatMap((member) =>
     [member, ...(member.parameters ?? [])].flatMap(({ type }) =>
       listReferencedInterfaces(type?.getText() ?? ""),
