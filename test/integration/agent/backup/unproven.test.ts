@@ -23,7 +23,11 @@ function runBeforeCheck(line: string): void {
   writeFileSync(join(folder, "etcdutl"), script, { mode: 0o755 });
 }
 
-const backUp = () => cluster.agent(leader, "backup", "--reason", "planned");
+/** Writes first, because two backups of the same data in the same second are one object. */
+async function backUp() {
+  await cluster.etcdctl(leader, "put", "key", "value");
+  return cluster.agent(leader, "backup", "--reason", "planned");
+}
 
 async function readDrillOk() {
   assert.equal(await cluster.look(leader), false);
