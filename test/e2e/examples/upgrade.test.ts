@@ -24,7 +24,7 @@ import { readEtcdStarts, readOutputs, runFrom, type ShopOutputs } from "./people
 import { holdWatches } from "./people/watches.ts";
 import { startWriter } from "./people/writer.ts";
 
-const release = { commit: "ad8460f0", version: "0.4.0", etcdVersion: "3.7.4" } as const;
+const release = { commit: "0bea9462", version: "0.5.0", etcdVersion: "3.7.4" } as const;
 
 /** The project has the checkout's name, and the lab already has that project's stack `dev`. */
 const stackName = "upgrade";

@@ -13,6 +13,7 @@ const releases = [
   "2c5b149",
   "ef98a78",
   "ad8460f",
+  "0bea946",
 ];
 
 /** Whether a release is `last`, or an earlier one. */
@@ -38,26 +39,7 @@ interface Intended {
  * here with its reason.
  */
 const changesByLastRelease: Readonly<Record<string, readonly Intended[]>> = {
-  ad8460f: [
-    {
-      op: "update",
-      type: "aws:cloudwatch/metricAlarm:MetricAlarm",
-      names: /-(no-leader|quorum-at-risk|leader-changes|member-down|volume-hangs)$/,
-      only: ["alarmDescription", ...[0, 1, 2, 3].map((at) => `metricQueries[${at}].period`)],
-      reason: "their texts name the runbooks for a replaced machine and a silent member",
-    },
-    {
-      op: "update",
-      type: "aws:iam/rolePolicy:RolePolicy",
-      names: /^etcd-m[123]/,
-      only: ["policy"],
-      reason: "members store their logs",
-    },
-    {
-      op: "update",
-      type: "aws:s3/bucketLifecycleConfiguration:BucketLifecycleConfiguration",
-      reason: "stored logs expire",
-    },
+  "0bea946": [
     {
       op: "replace",
       type: "command:remote:Command",
@@ -93,6 +75,27 @@ const changesByLastRelease: Readonly<Record<string, readonly Intended[]>> = {
       type: "aws:s3/bucketObjectv2:BucketObjectv2",
       names: /^etcd-backup-description$/,
       reason: "it names the artifacts, which `status` looks for",
+    },
+  ],
+  ad8460f: [
+    {
+      op: "update",
+      type: "aws:cloudwatch/metricAlarm:MetricAlarm",
+      names: /-(no-leader|quorum-at-risk|leader-changes|member-down|volume-hangs)$/,
+      only: ["alarmDescription", ...[0, 1, 2, 3].map((at) => `metricQueries[${at}].period`)],
+      reason: "their texts name the runbooks for a replaced machine and a silent member",
+    },
+    {
+      op: "update",
+      type: "aws:iam/rolePolicy:RolePolicy",
+      names: /^etcd-m[123]/,
+      only: ["policy"],
+      reason: "members store their logs",
+    },
+    {
+      op: "update",
+      type: "aws:s3/bucketLifecycleConfiguration:BucketLifecycleConfiguration",
+      reason: "stored logs expire",
     },
   ],
   ef98a78: [
