@@ -29,6 +29,7 @@ import { parseBackupKey, type BackupInfo } from "../cluster/backupKey.ts";
 import { findGaplessLog, selectLeaderUploads } from "../cluster/logArchive.ts";
 import type { KeyCountAndHash } from "../cluster/memberList.ts";
 import type { RevisionRangeHash } from "../cluster/memberReports.ts";
+import { requestKeyComparison } from "../consistency/comparisonRequests.ts";
 import { ensureHashableRevision } from "../consistency/liveHash.ts";
 import {
   compareRestoredKeys,
@@ -226,8 +227,9 @@ async function restoreAndCompare(
   }
   restored ??= await startEtcdOnSnapshot(recovered, folder, readLikeLive);
   const { against, problem } = compareRestoredKeys(restored, [["live", live.keys]]);
-  if (problem !== undefined) return failLogDrill(`${problem} at revision ${live.revision}`);
-  return { kind: "restored", revision, isCompared: against === "live" };
+  if (problem === undefined) return { kind: "restored", revision, isCompared: against === "live" };
+  await requestKeyComparison(etcd);
+  return failLogDrill(`${problem} at revision ${live.revision}`);
 }
 
 /** Hashes each key's value, revisions, version and lease, without the keys' history. */

@@ -37,6 +37,7 @@ import {
   checkDownloadedFile,
   type CorruptBackup,
 } from "./store.ts";
+import { requestKeyComparison } from "../consistency/comparisonRequests.ts";
 import { hashLiveKeys, isBackupOfMajority } from "../consistency/liveHash.ts";
 import { readMachineMemoryMiB } from "../adapters/machine/memory.ts";
 
@@ -89,7 +90,7 @@ export async function runBackupDrill(drill: RestoreDrillContext): Promise<DrillR
   for (const { key, reason } of corrupt) {
     logLine(`${key} is not a good backup: ${reason}`);
   }
-  // Nothing else may notice that this member is wrong, so the drill still raises its alarm.
+  // The alarm is raised all the same, in case this member does not rejoin.
   const own = found?.result.isOutvoted === true ? [describeOutvotedData(machine.member)] : [];
   const at = Date.now();
   const provenAt = found === undefined ? last?.provenAt : at;
@@ -138,7 +139,7 @@ export async function proveOwnBackup(
 
 const describeOutvotedData = (member: string): CorruptBackup => ({
   key: `the data of ${member}`,
-  reason: "a majority has the backup's keys, and this member has others: run `etcd-cluster verify`",
+  reason: "a majority has the backup's keys, and this member has others",
 });
 
 async function testRestoreBackup(
@@ -181,6 +182,7 @@ async function testRestoreBackup(
       ]);
       if (problem === undefined) return { against, isOutvoted: false };
       await noteMismatch();
+      await requestKeyComparison(etcd);
       if (against === "live" && restored && (await isBackupOfMajority(etcd, backup, restored))) {
         return { against, isOutvoted: true };
       }
@@ -194,6 +196,7 @@ export async function restoreForDrill(
   backup: Pick<BackupInfo, "key" | "revision">,
   file: string,
   dataDirectory: string,
+  signal?: AbortSignal,
 ): Promise<void> {
   await restoreSnapshot({
     file,
@@ -204,6 +207,7 @@ export async function restoreForDrill(
     member: drillMemberName,
     initialCluster: `${drillMemberName}=${sandboxPeerUrl}`,
     peerUrl: sandboxPeerUrl,
+    signal,
   });
   const { revision = 1n } = await readDatabase(join(dataDirectory, "member", "snap", "db"));
   if (Number(revision) !== backup.revision) {

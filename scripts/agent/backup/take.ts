@@ -8,7 +8,6 @@ import {
 } from "../../../components/contract/limits/dataTimeout.ts";
 import { backupReasonPattern } from "../../../components/contract/api/agentApi.ts";
 import { buildBackupKey } from "../../../components/contract/stored/backupKey.ts";
-import type { MemberConfig } from "../../../components/contract/stored/memberConfig.ts";
 import { rewriteRecordForReplication } from "../adapters/aws/recordStore.ts";
 import { checkDatabase, readDatabase, type DatabaseFacts } from "../adapters/datadir/database.ts";
 import { verifySnapshotHash } from "../adapters/datadir/snapshotFile.ts";
@@ -25,8 +24,10 @@ import { paths } from "../adapters/os/paths.ts";
 import { readVolumeMarker } from "../adapters/volume/filesystem.ts";
 import { assertFreeSpace, withWorkFolder } from "../adapters/volume/scratch.ts";
 import { parseBackupKey, type BackupInfo } from "../cluster/backupKey.ts";
+import type { KeyCountAndHash } from "../cluster/memberList.ts";
 import type { VolumeMarker } from "../cluster/volumeMarker.ts";
-import { ensureHashableRevision, hashLiveKeys } from "../consistency/liveHash.ts";
+import { collectSnapshotVotes, ensureHashableRevision } from "../consistency/liveHash.ts";
+import { compareSnapshotWithMembers, refuseSnapshot } from "./compareSnapshot.ts";
 import { buildCopyMetadata } from "./store.ts";
 import { NonRetryableError } from "../../../components/contract/util/retry.ts";
 import { noteUnprovenBackup } from "./unproven.ts";
@@ -54,9 +55,9 @@ export class UnprovenBackupError extends NonRetryableError {
 
 /**
  * Takes a backup of this machine's member, leader or not, and uploads it under a new name. It
- * contains every write acknowledged before the call. It is verified before the upload and fetched
- * back afterwards; throws when any of that fails. etcd is never stopped, and a failure leaves
- * either a complete backup or nothing in the bucket.
+ * contains every write acknowledged before the call. It is verified and compared with the other
+ * members before the upload, and fetched back afterwards; throws when any of that fails. etcd is
+ * never stopped, and a failure leaves either a complete backup or nothing in the bucket.
  */
 export async function takeBackup(machine: Machine, reason: string): Promise<BackupInfo> {
   if (!backupReasonPattern.test(reason)) {
@@ -89,15 +90,22 @@ async function snapshotAndUpload(machine: Machine, reason: string): Promise<Back
       const sha256 = await verifySnapshotHash(file);
       const facts = await readDatabase(file);
       const backup = describeSnapshotAsBackup(machine.member, marker, facts, sha256);
+      // The hashes come before the checks, which take minutes, to beat the next compactions.
+      const votes = await collectSnapshotVotes(etcd, BigInt(backup.revision)).catch(
+        (error: unknown) => {
+          logLine(`cannot ask the members for their hashes: ${describeError(error)}`);
+          return { voters: 0, votes: [] };
+        },
+      );
+      const doubt = await checkSnapshotPages(etcd, file);
+      const keys = await compareSnapshotWithMembers({ etcd, config, backup, file }, votes);
       const metadata = {
         reason,
         "etcd-version": status.version,
         "cluster-uid": marker.clusterUid,
         ...buildCopyMetadata(config),
-        ...(await buildKeyHashMetadata(etcd, config, backup.revision)),
+        ...buildKeyHashMetadata(keys),
       };
-      // The check takes minutes, so it follows the hash, which has to beat the next compactions.
-      const doubt = await checkSnapshotPages(file);
       const unproven = doubt === undefined ? undefined : new UnprovenBackupError(backup, doubt);
       if (unproven) await noteUnprovenBackup({ key: backup.key, reason: unproven.message });
       await uploadAndVerifyBackup(machine, etcd, marker, backup, file, metadata);
@@ -111,15 +119,16 @@ async function snapshotAndUpload(machine: Machine, reason: string): Promise<Back
 }
 
 /** Throws for damage. Returns why the check could not finish, if it could not. */
-async function checkSnapshotPages(file: string): Promise<string | undefined> {
+async function checkSnapshotPages(etcd: EtcdEndpoint, file: string): Promise<string | undefined> {
   let damage: string | undefined;
   try {
     damage = await checkDatabase(file, paths.etcdFolder, backupCheckPasses);
   } catch (error) {
     return describeError(error).slice(0, 1000);
   }
-  if (damage !== undefined) throw new Error(`the snapshot is damaged: ${damage}`);
-  return undefined;
+  return damage === undefined
+    ? undefined
+    : refuseSnapshot(etcd, `the snapshot is damaged: ${damage}`);
 }
 
 /**
@@ -163,25 +172,13 @@ export function describeSnapshotAsBackup(
   return parsed;
 }
 
-/**
- * Hashes the live cluster's keys at the backup's revision, for later restore drills to compare
- * with.
- */
-async function buildKeyHashMetadata(
-  etcd: EtcdEndpoint,
-  config: MemberConfig,
-  revision: number,
-): Promise<Record<string, string>> {
-  try {
-    const { keys, ...hash } = await hashLiveKeys(etcd, config, BigInt(revision), {
-      isOptional: true,
-    });
-    return { keys: String(keys), hash: hash.hash, "compact-revision": hash.compactRevision };
-  } catch (error) {
-    // The backup is good without the hash.
-    logLine(`no hash is recorded with the backup: ${describeError(error)}`);
+/** The live keys' hash at the backup's revision, for later restore drills to compare with. */
+function buildKeyHashMetadata(live: KeyCountAndHash | undefined): Record<string, string> {
+  if (live === undefined) {
+    logLine("no hash is recorded with the backup");
     return {};
   }
+  return { keys: String(live.keys), hash: live.hash, "compact-revision": live.compactRevision };
 }
 
 /**

@@ -1,8 +1,11 @@
 /**
  * Compares a serving member's keys with the others'. Revisions are compared in every round. Hashes
- * are compared after every start of etcd, whose own check only warns when a peer is behind, and
- * while etcd's CORRUPT alarm is raised. The alarm alone proves nothing: any client can raise it.
+ * are compared after every start of etcd, whose own check only warns when a peer is behind, at
+ * an agent's request, and while etcd's CORRUPT alarm is raised. The alarm alone proves nothing: any
+ * client can raise it.
  */
+
+import { rm } from "node:fs/promises";
 
 import { readAgentTls, type EtcdEndpoint } from "../adapters/etcd/client.ts";
 import { describeError, logLine } from "../adapters/os/log.ts";
@@ -15,6 +18,7 @@ import {
   unknownMemberAlarmId,
 } from "../decisions/consistency/alarms.ts";
 import type { KeyHashComparison } from "../decisions/consistency/keyHashes.ts";
+import { takeComparisonRequest } from "./comparisonRequests.ts";
 import { compareVoterKeys } from "./peers.ts";
 import { RevisionChecker } from "./revisionCheck.ts";
 import { readFileIfExists, writeFileDurably } from "../adapters/os/files.ts";
@@ -77,10 +81,19 @@ export class KeyConsistencyChecker {
           logLine(`disarmed ${alarm.kind} of ${alarm.memberId}: ${because}`);
         }
       }
+      if (this.#comparesAfterStart && corrupt.length === 0) await this.#followRequest(serving);
     } catch (error) {
       logLine(`cannot check etcd's keys and alarms: ${describeError(error)}`);
     }
     return keys;
+  }
+
+  /** After a request, the next round treats the running etcd like one that has just started. */
+  async #followRequest({ own, status }: ServingMember): Promise<void> {
+    if (!(await takeComparisonRequest(own, status.id))) return;
+    logLine("comparing the members' keys, because a check has found a difference");
+    await rm(paths.comparedEtcd, { force: true });
+    this.#start.pid = 0;
   }
 
   /** Reuses recent hashes, unless they would stop this member or disarm one of the alarms. */

@@ -11,6 +11,7 @@ import { describeError, logLine } from "../adapters/os/log.ts";
 import type { BackupInfo } from "../cluster/backupKey.ts";
 import type { MemberListEntry, KeyCountAndHash } from "../cluster/memberList.ts";
 import { quorumSize, type RosterMember } from "../cluster/record.ts";
+import type { MemberVote } from "../decisions/backup/snapshotVotes.ts";
 
 const followerCallTimeoutMs = 15_000;
 
@@ -30,29 +31,57 @@ export async function ensureHashableRevision(etcd: EtcdEndpoint): Promise<void> 
  * A leader applies no write and renews no lease while it hashes, so it asks its followers, one at a
  * time. It takes only a hash that a majority has, or one wrong follower would condemn a good backup.
  * Throws if there is none, if the revision is compacted, or if clients' leases might expire.
- *
- * @param isOptional the caller loses nothing without a hash, so a follower too hashes only from memory
  */
 export async function hashLiveKeys(
   etcd: EtcdEndpoint,
   { member, address }: MemberConfig,
   revision: bigint,
-  { isOptional = false } = {},
 ): Promise<KeyCountAndHash> {
   const { id, leader } = await etcd.status();
   const voters = (await etcd.memberList()).members.filter(({ isLearner }) => !isLearner);
   if (leader !== id || voters.length < 3) {
-    return hashMemberKeys(etcd, { name: member, address }, revision, { needsCache: isOptional });
+    return hashMemberKeys(etcd, { name: member, address }, revision);
   }
   const hashes: KeyCountAndHash[] = [];
   for (const follower of voters.filter((each) => each.id !== id)) {
-    const hash = await askFollowerForHash(follower, revision);
+    const hash = await askMemberForHash(follower, revision);
     if (hash === undefined) continue;
     hashes.push(hash);
     const equal = hashes.filter((each) => isDeepStrictEqual(each, hash));
     if (equal.length >= quorumSize(voters.length)) return hash;
   }
   throw new Error(`too few followers have the same hash: ${JSON.stringify(hashes)}`);
+}
+
+export interface CollectedVotes {
+  /** The number of the cluster's voters. */
+  readonly voters: number;
+  readonly votes: readonly MemberVote[];
+}
+
+/**
+ * Has the other followers hash their keys at a snapshot's revision, one at a time, and only from
+ * memory. The leader renews no lease while it hashes, so it is asked only if none of them gives a
+ * hash, and only if its database is small or it is the only member.
+ */
+export async function collectSnapshotVotes(
+  etcd: EtcdEndpoint,
+  revision: bigint,
+): Promise<CollectedVotes> {
+  const { id, leader, dbSizeBytes } = await etcd.status();
+  const voters = (await etcd.memberList()).members.filter(({ isLearner }) => !isLearner);
+  const votes: MemberVote[] = [];
+  const askVoters = async (asked: readonly MemberListEntry[]): Promise<void> => {
+    for (const voter of asked) {
+      const keys = await askMemberForHash(voter, revision);
+      if (keys !== undefined) votes.push({ name: voter.name, keys });
+    }
+  };
+  await askVoters(voters.filter((each) => each.id !== id && each.id !== leader));
+  if (votes.length === 0 && (dbSizeBytes <= smallDatabaseBytes || voters.length === 1)) {
+    await askVoters(voters.filter((each) => each.id === leader));
+  }
+  return { voters: voters.length, votes };
 }
 
 /**
@@ -71,21 +100,21 @@ export async function isBackupOfMajority(
     if (voter.name === backup.member) {
       votes += 1;
     } else if (voter.id !== leader) {
-      const hash = await askFollowerForHash(voter, BigInt(backup.revision));
+      const hash = await askMemberForHash(voter, BigInt(backup.revision));
       if (isDeepStrictEqual(hash, restored)) votes += 1;
     }
   }
   return votes >= quorumSize(voters.length);
 }
 
-async function askFollowerForHash(
+async function askMemberForHash(
   { name, peerUrls }: MemberListEntry,
   revision: bigint,
 ): Promise<KeyCountAndHash | undefined> {
   try {
-    const follower = { name, address: new URL(peerUrls[0] ?? "").hostname };
-    return await withEtcdClient(follower.address, followerCallTimeoutMs, (client) =>
-      hashMemberKeys(client, follower, revision, { needsCache: true }),
+    const member = { name, address: new URL(peerUrls[0] ?? "").hostname };
+    return await withEtcdClient(member.address, followerCallTimeoutMs, (client) =>
+      hashMemberKeys(client, member, revision, { needsCache: true }),
     );
   } catch (error) {
     logLine(`${name} gives no hash of revision ${revision}: ${describeError(error)}`);

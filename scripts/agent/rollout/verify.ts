@@ -29,7 +29,8 @@ import {
   type HealthObservation,
 } from "../decisions/consistency/health.ts";
 import { smallDatabaseBytes } from "../adapters/datadir/preload.ts";
-import type { MemberKeyHash } from "../decisions/consistency/keyHashes.ts";
+import { doHashesDiffer, type MemberKeyHash } from "../decisions/consistency/keyHashes.ts";
+import { requestKeyComparison } from "../consistency/comparisonRequests.ts";
 import { hashVoters } from "../consistency/hashVoters.ts";
 import { createTransientCheck } from "../adapters/aws/throttling.ts";
 
@@ -93,12 +94,12 @@ async function runHealthChecks(
   const status = await runCheck(member, "etcd does not answer", () => own.status());
   const observation: HealthObservation = { member, roster, members, alarms, statuses };
   // Hash only a cluster that is otherwise healthy: this round is repeated every second.
-  const problem =
-    findHealthProblems(observation)[0] ??
-    findHashProblems(member, roster, await hashMembers(observation, ownStatus, tls))[0];
-  if (problem !== undefined) {
-    throw new Error(problem);
-  }
+  const [healthProblem] = findHealthProblems(observation);
+  if (healthProblem !== undefined) throw new Error(healthProblem);
+  const hashes = await hashMembers(observation, ownStatus, tls);
+  if (doHashesDiffer(hashes)) await requestKeyComparison(own);
+  const [hashProblem] = findHashProblems(member, roster, hashes);
+  if (hashProblem !== undefined) throw new Error(hashProblem);
   return buildVerifyResult(member, status);
 }
 

@@ -7,7 +7,12 @@ import { addSteadyWritesCase } from "./cases/steadyWrites.ts";
 import { addQuotaCase } from "./cases/quota.ts";
 import { addThroughputCase } from "./cases/throughput.ts";
 import { sizeSuite } from "./harness/measure.ts";
-import { addFullBackupCase, addMillionKeysCase, addOversizedBackupCase } from "./cases/backups.ts";
+import {
+  addComparedBackupCase,
+  addFullBackupCase,
+  addMillionKeysCase,
+  addOversizedBackupCase,
+} from "./cases/backups.ts";
 import { addBaselineCase, addGapGrowthCase, addLostVolumeCases } from "./cases/lostVolumes.ts";
 
 // Random shortages of capacity would only add minutes of waiting.
@@ -18,6 +23,7 @@ addQuotaCase();
 addCalmCases();
 addSteadyWritesCase("dev");
 addFullCases();
+addComparedBackupCase();
 addLostVolumeCases();
 addBaselineCase();
 addFullBackupCase();

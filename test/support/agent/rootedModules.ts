@@ -26,6 +26,7 @@ export * from "../../../scripts/agent/archive/list.ts";
 export * from "../../../scripts/agent/backup/store.ts";
 export * from "../../../scripts/agent/commands/status.ts";
 export * from "../../../scripts/agent/member/learner.ts";
+export * from "../../../scripts/agent/consistency/keyCheck.ts";
 export * from "../../../scripts/agent/consistency/peers.ts";
 export * from "../../../scripts/agent/member/runAction.ts";
 export * from "../../../scripts/agent/recovery/newGeneration.ts";

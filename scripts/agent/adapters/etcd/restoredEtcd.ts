@@ -54,6 +54,7 @@ export type RestoredKeysReader = (
 export async function inspectRestoredData<T>(
   folders: SandboxFolders,
   use: (readKeys: RestoredKeysReader) => Promise<T>,
+  deadline = new AbortController().signal,
 ): Promise<T> {
   const flags = [
     `--listen-client-urls=unixs://${drillSocketName}`,
@@ -63,7 +64,7 @@ export async function inspectRestoredData<T>(
     `--key-file=${serverKey}`,
   ];
   return withSandboxedEtcd({ ...folders, name: drillMemberName, flags, isDrill: true }, (signal) =>
-    connectKeysReader(folders, signal).then(use),
+    connectKeysReader(folders, AbortSignal.any([signal, deadline])).then(use),
   ).catch((error: unknown) => {
     const isDataBad = error instanceof SandboxExitError && isInputFailure(error.ran);
     throw isDataBad ? new RestoredEtcdStartError(error.message) : error;

@@ -79,6 +79,7 @@ export interface SnapshotRestoreOptions {
   readonly peerUrl: string;
   readonly token: string;
   readonly bump: number;
+  readonly signal?: AbortSignal | undefined;
 }
 
 /**
@@ -110,6 +111,7 @@ export async function restoreSnapshot(options: SnapshotRestoreOptions): Promise<
       ],
       {
         timeoutSeconds: scaleTimeoutSeconds(600, await readFileSize(file), etcdDataPasses.restore),
+        signal: options.signal,
       },
     );
     const database = join(dataDirectory, "member", "snap", "db");

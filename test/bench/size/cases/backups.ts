@@ -14,6 +14,7 @@ import {
 } from "../../../../scripts/agent/decisions/backup/drill.ts";
 import { on } from "../../../e2e/faults/harness/machine.ts";
 import { eventually } from "../../../support/poll.ts";
+import { measureComparison } from "../harness/comparisonCost.ts";
 import { suitePrefix } from "../harness/data.ts";
 import { clusterSettings } from "../harness/lab.ts";
 import { addCase, type Stage } from "../harness/measure.ts";
@@ -109,6 +110,26 @@ etcdctl lease keep-alive "$id" >/dev/null 2>&1 & echo "$id"`;
       `lease ${id} revoked`,
     );
   };
+}
+
+async function backUpAndCompare(stage: Stage): Promise<void> {
+  const { leader } = await stage.cluster.roles();
+  const since = `--since=@${Math.floor(Date.now() / 1000)}`;
+  const cost = await measureComparison(leader, async () => runScheduledBackup(stage));
+  stage.note("the comparison", cost);
+  const { stdout } = await on(leader, ["journalctl", "--unit=etcd-upkeep", since]);
+  assert.doesNotMatch(stdout, /is not compared|gives no hash|no hash is recorded/);
+  assert.ok(cost.diskMiB > 0, "the snapshot was not restored");
+}
+
+export function addComparedBackupCase(): void {
+  addCase({
+    name: "full-compare",
+    settings: clusterSettings.dev,
+    coldGiB: 0.9,
+    maxWriteGapMs: 1000,
+    act: backUpAndCompare,
+  });
 }
 
 export function addFullBackupCase(): void {

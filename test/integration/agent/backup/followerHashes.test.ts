@@ -1,7 +1,7 @@
 /** Tests the hashes of a follower whose keys are wrong, or whose database may be uncached. */
 
 import assert from "node:assert/strict";
-import { readFileSync, writeFileSync } from "node:fs";
+import { mkdirSync, readFileSync, readlinkSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, it } from "node:test";
 import {
@@ -50,10 +50,20 @@ it("a diverged follower's drill blames its own data, and not the majority's back
     [good, [`the data of ${wrong}`], false],
   );
   assert.equal(await countHashes(leader), 0);
+  const asked = await cluster.etcdctl(leader, "get", "--prefix", "etcd-cluster/compare/");
+  assert.equal(asked.match(/^requested$/gm)?.length, 3);
 });
 
 it("a diverged follower is no majority for its own backup", async () => {
   await cluster.etcdctl(leader, "put", "later", "value");
+  // Without its etcdutl's restore, the follower cannot compare its snapshot, and uploads it.
+  const folder = join(cluster.root(wrong), "opt/etcd-cluster/etcd/current");
+  const programs = readlinkSync(folder);
+  rmSync(folder);
+  mkdirSync(folder);
+  symlinkSync(join(programs, "etcdctl"), join(folder, "etcdctl"));
+  const script = `#!/bin/sh\n[ "$2" != restore ] || kill -9 $$\nexec ${programs}/etcdutl "$@"\n`;
+  writeFileSync(join(folder, "etcdutl"), script, { mode: 0o755 });
   const bad = await backUp(wrong);
   const result = await drill(right);
   assert.deepEqual(
@@ -65,8 +75,9 @@ it("a diverged follower is no majority for its own backup", async () => {
 it("a follower's backup goes without a hash if its database may be uncached", async () => {
   // No agent runs beside these members, so none confirms a preload.
   for (let at = 0; at < 21; at += 1) await cluster.write(leader, "large", "x".repeat(2 ** 20));
-  const before = await countHashes(right);
+  const countAllHashes = () => Promise.all([leader, wrong, right].map(countHashes));
+  const before = await countAllHashes();
   const key = await backUp(right);
-  assert.equal(await countHashes(right), before);
+  assert.deepEqual(await countAllHashes(), before);
   assert.equal(cloud.objectMetadata.get(key)?.["hash"], undefined);
 });

@@ -77,7 +77,7 @@ it("the leader never hashes, and a follower that is down blocks no backup", asyn
   assert.match(readNewestHash() ?? "", /^\d+$/);
   await cluster.kill(leader === "m1" ? "m2" : "m1");
   assert.equal((await backUp()).exitCode, 0);
-  assert.equal(readNewestHash(), undefined);
+  assert.match(readNewestHash() ?? "", /^\d+$/);
   const metrics = await (await fetch(`http://${cluster.addressOf(leader)}:2381/metrics`)).text();
   assert.match(metrics, /^etcd_mvcc_hash_rev_duration_seconds_count 0$/m);
 });
