@@ -156,6 +156,8 @@ export interface RollCallFacts {
   readonly unreadable: readonly string[];
   /** Why this member failed to build a restore source from its own data, if it tried. */
   readonly notRecoverable?: string;
+  /** How this member's replay of a generation's newest copy differed from what the cluster had. */
+  readonly wrongReplay?: { readonly generation: number; readonly reason: string };
   /** Seconds since this roll call last made progress, by this process's monotonic clock. */
   readonly stalledSeconds: number;
 }
@@ -284,5 +286,6 @@ export type AgentWaitName =
   | "leaving"
   | "damaged"
   | "survivor"
+  | "replayDiffers"
   | "noSource"
   | "operator";

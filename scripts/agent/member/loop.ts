@@ -285,6 +285,7 @@ const fastPolledWaits: readonly Extract<AgentAction, { kind: "wait" }>["name"][]
   "network",
   "damaged",
   "survivor",
+  "replayDiffers",
   "noSource",
   "operator",
 ];

@@ -65,6 +65,8 @@ export class RecoveryCache {
   generationWithoutSource: number | undefined;
   /** Why this member's own copies could not be recovered, by epoch. */
   readonly notRecoverable = new Map<number, string>();
+  /** How a replay differed from what the cluster had. Forgotten when there is a quorum again. */
+  wrongReplay: { readonly generation: number; readonly reason: string } | undefined;
   /** This member's last report, once read or written; `null` if the bucket has none. */
   report: MemberReport | null | undefined;
 }

@@ -24,6 +24,7 @@ import { withProgressReports } from "./rollCall.ts";
 import {
   addRevisionBump,
   makeSourceFromBucket,
+  ReplayMismatchError,
   uploadAndVerifySource,
   type SourceContext,
   type VerifiedSource,
@@ -50,7 +51,7 @@ export async function proposeNextGeneration(
 ): Promise<"done" | "lost" | "unusable"> {
   if (source.kind === "new") return writeNextGeneration(context, record, source, "new");
   const named = await withProgressReports(context, record, () =>
-    prepareGenerationSource(context, record, source, acceptDamage),
+    prepareGenerationSource(context, record, source, { acceptDamage, refusesMismatch: false }),
   );
   return named === undefined ? "unusable" : writeNextGeneration(context, record, source, named);
 }
@@ -67,7 +68,10 @@ export async function recoverAutomatically(
     return;
   }
   const named = await withProgressReports(context, record, () =>
-    prepareGenerationSource(context, record, source, false),
+    prepareGenerationSource(context, record, source, {
+      acceptDamage: false,
+      refusesMismatch: true,
+    }),
   );
   if (named === undefined) return;
   const { bucket } = context.machine;
@@ -108,7 +112,7 @@ async function prepareGenerationSource(
   context: ActionContext,
   record: ClusterRecord,
   source: Exclude<GenerationSource, { kind: "new" }>,
-  acceptDamage: boolean,
+  { acceptDamage, refusesMismatch }: { acceptDamage: boolean; refusesMismatch: boolean },
 ): Promise<PreparedSource | undefined> {
   const { disk, self, roll } = context.facts;
   if (disk.kind !== "blank" && disk.kind !== "data") {
@@ -131,7 +135,7 @@ async function prepareGenerationSource(
       ? describeRestoreTarget(context, next, bumped.bump)
       : undefined;
   };
-  const planned = { ...context, planRestore };
+  const planned = { ...context, planRestore, refusesMismatch };
   return withScratchFolder(self.volumeId, async (folder) => {
     // The source of an earlier attempt takes space that this one needs.
     await removeStagedSource();
@@ -146,6 +150,11 @@ async function prepareGenerationSource(
         const { sha256 } = source.kind === "backup" ? source.backup : source;
         logLine(`this copy cannot be used: ${error.message}`);
         context.processState.unreadable.add(sha256);
+        return undefined;
+      }
+      if (error instanceof ReplayMismatchError) {
+        recordEvent("alarm", `the recovery waits for an operator, because ${error.message}`);
+        context.processState.wrongReplay = { generation: record.generation, reason: error.message };
         return undefined;
       }
       if (error instanceof SurvivorRecoveryError) {

@@ -71,10 +71,13 @@ export class RollCallObserver {
         : emptyRollCall;
     const epoch = view.kind === "present" ? view.record.epoch : 0;
     const notRecoverable = this.#processState.notRecoverable.get(epoch);
+    if (live.quorum) this.#processState.wrongReplay = undefined;
+    const { wrongReplay } = this.#processState;
     return {
       ...found,
       unreadable: [...this.#processState.unreadable],
       ...(notRecoverable === undefined ? {} : { notRecoverable }),
+      ...(wrongReplay === undefined ? {} : { wrongReplay }),
       stalledSeconds: this.#stalled(epoch, found),
     };
   }

@@ -48,7 +48,12 @@ export type VerifiedSource = StoredGenerationSource & {
 export interface SourceContext extends Pick<ActionContext, "machine"> {
   /** Says how this member will restore a source, if that is known already. */
   readonly planRestore?: (source: VerifiedSource) => RestoreTarget | undefined;
+  /** Set if no operator is there to accept data that differs from what the cluster had. */
+  readonly refusesMismatch?: boolean;
 }
+
+/** A replay has given other data than the cluster had. */
+export class ReplayMismatchError extends Error {}
 
 /** Adds the revision bump to a verified source, as the cluster record stores it. */
 export function addRevisionBump(
@@ -138,6 +143,9 @@ export async function uploadAndVerifySource(
   rank: LogPosition,
   folder: string,
 ): Promise<VerifiedSource> {
+  if (mismatch !== undefined && context.refusesMismatch === true) {
+    throw new ReplayMismatchError(describeReplayMismatch(mismatch));
+  }
   const revision = Number(await readLastKeyRevision(file));
   const target = context.planRestore?.({ key: buildSourceKey(sha256), sha256, rank, revision });
   const restored = join(folder, "tried");

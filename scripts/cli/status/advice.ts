@@ -93,6 +93,7 @@ const agentWaitLabels = new Map<string, readonly [words: string, endsBy?: "itsel
   ["damaged", ["data is damaged"]],
   ["operator", ["waiting for an operator", "restore"]],
   ["survivor", ["waiting (survivor)", "restore"]],
+  ["replayDiffers", ["the replay differs", "restore"]],
   ["noSource", ["waiting (noSource)", "restore"]],
 ]);
 

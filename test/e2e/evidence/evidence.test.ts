@@ -42,6 +42,7 @@ import { shopAccess } from "./refusedTransaction.ts";
 import { rotAndKill, rotUnderWriter } from "./rot.ts";
 import { noDevice, stallAll, stallZone, stuck } from "./stalls.ts";
 import { frozen, noSpaceWithLease } from "./upkeep.ts";
+import { backsUpNoDamagedValue, waitsAfterWrongReplay } from "./wrongRecovery.ts";
 
 const denied: Scenario = {
   name: "denied",
@@ -169,6 +170,13 @@ for (const name of ["m1", "m2", "m3"]) {
     }
   });
 }
+for (const role of ["leader", "follower"] as const) {
+  evidence.step(`backup-${role}`, async (context) => {
+    const cluster = await evidence.lab();
+    await setApiFaultSeed(undefined);
+    await backsUpNoDamagedValue(cluster, context, role);
+  });
+}
 evidence.step(leakedConnections.name, async (context) => {
   const cluster = await evidence.lab();
   await limitDescriptors(cluster, 512);
@@ -233,4 +241,10 @@ evidence.step("no-false-alarm", async (context) => {
 addScenario(inCalmWeather(stallAll("stall-single")), async () =>
   evidence.replaceLab(Cluster.up(buildStack({ "etcd-cluster:size": 1 }))),
 );
+evidence.step("replay-differs", async (context) => {
+  const stack = buildStack({ "etcd-cluster:size": 1, "etcd-cluster:etcdVersion": "3.6.17" });
+  const cluster = await evidence.replaceLab(Cluster.up(stack));
+  await setApiFaultSeed(undefined);
+  await waitsAfterWrongReplay(cluster, context);
+});
 evidence.run();

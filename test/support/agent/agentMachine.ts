@@ -206,6 +206,7 @@ export class AgentMachine {
             : await agent.attachArchivedLog(bucket, backups, processState.unreadable, present),
         unreadable: [...processState.unreadable],
         ...(notRecoverable === undefined ? {} : { notRecoverable }),
+        wrongReplay: processState.wrongReplay,
       },
     };
     const action = changes.action ?? nextAction(facts);

@@ -11,6 +11,8 @@ const remediesByWait: Partial<Record<AgentWaitName, string>> = {
   roster: "`pulumi up` adds or removes the member",
   leaving: "`pulumi up` finishes the removal",
   survivor: "Choose a copy with `etcd-cluster restore`",
+  replayDiffers:
+    "`etcd-cluster restore` continues with that data; `etcd-cluster runbook the-replay-differs` has the other choices",
 };
 
 /** The reason that `status` shows for a wait. */

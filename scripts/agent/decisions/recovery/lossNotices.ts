@@ -9,8 +9,6 @@ export interface RecoveredData {
   readonly rank: LogPosition;
   /** The revision of the last change of a key. */
   readonly revision: number;
-  /** How the replay of the log archive differs from what the cluster had, if it does. */
-  readonly replayMismatch?: string | undefined;
 }
 
 type ChosenCopy = Exclude<GenerationSource, { kind: "new" }>;
@@ -20,7 +18,7 @@ export function describeRecoveryLoss(
   member: string,
   generation: number,
   source: ChosenCopy,
-  { rank, revision, replayMismatch }: RecoveredData,
+  { rank, revision }: RecoveredData,
 ): LossNotice {
   const { copy, words, until } = describeChosenCopy(member, source, rank);
   const time = until === undefined ? "" : ` (about ${formatUtcSecond(until)})`;
@@ -29,9 +27,6 @@ export function describeRecoveryLoss(
     ...(rank.generation < generation
       ? [`all writes since generation ${rank.generation} ended`]
       : []),
-    ...(replayMismatch === undefined
-      ? []
-      : [`earlier writes too: ${replayMismatch.slice(0, 1000)}`]),
   ];
   return {
     what: `the cluster recovered from ${words}, as generation ${generation + 1}`,

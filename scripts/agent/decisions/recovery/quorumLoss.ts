@@ -212,6 +212,10 @@ function planNextGeneration(
   if (copy === "new") {
     return { kind: "propose", record, source: { kind: "new" } };
   }
+  // This holds for every copy: if the newest is lost meanwhile, an older one has even less.
+  if (roll.wrongReplay?.generation === record.generation) {
+    return waitAction("replayDiffers", `an operator: ${roll.wrongReplay.reason}`);
+  }
   if (copy.holder !== undefined && copy.holder !== self.member) {
     return stalled
       ? { kind: "closeRoll", record, because: `${copy.holder} did not upload its copy` }

@@ -17,7 +17,6 @@ import type { BackupInfo } from "../../../../scripts/agent/cluster/backupKey.ts"
 import { buildLeaderReportKey } from "../../../../scripts/agent/cluster/leaderReports.ts";
 import type { ClusterRecord } from "../../../../scripts/agent/cluster/record.ts";
 import type { RevisionReading } from "../../../../scripts/agent/cluster/revisionReadings.ts";
-import { readPossibleDataLoss } from "../../../../scripts/cli/status/dataLoss.ts";
 import {
   AgentMachine,
   buildRollCallRecord,
@@ -149,8 +148,11 @@ describe("a cluster of one that refuses a transaction", { timeout: scaleDeadline
     assert.deepEqual(await read(), [{ index, min: revision, max: revision }]);
   });
 
-  /** Recovers from a copy of the bucket up to an entry; returns what `status` says is missing. */
-  async function recoverAutomatically(upTo: number, data?: string): Promise<string> {
+  /**
+   * Lets the agent recover from a copy of the bucket up to an entry, and then an operator. Returns
+   * what the agent waited for in between.
+   */
+  async function recoverAfterWait(upTo: number, data?: string): Promise<string> {
     const own = new FakeS3();
     await own.start();
     try {
@@ -159,6 +161,7 @@ describe("a cluster of one that refuses a transaction", { timeout: scaleDeadline
         if (rank.index > upTo) own.objects.delete(key);
       own.objects.set("control/cluster.json", Buffer.from(JSON.stringify(record)));
       const machine = new AgentMachine(folder, "m1", own.client, etcdFolder);
+      let action;
       if (data !== undefined) {
         const { volumeId } = machine;
         const marker = { clusterUid, member: "m1", volumeId, generation: 1, instanceId: "i-09" };
@@ -166,28 +169,33 @@ describe("a cluster of one that refuses a transaction", { timeout: scaleDeadline
         writeFileSync(machine.at("var/lib/etcd/data/etcd-cluster.json"), JSON.stringify(marker));
         // An only member would just start again, so the choice of a larger cluster is given.
         const source = { kind: "own", rank: { ...backup.rank, index: upTo } } as const;
-        await machine.round({ action: { kind: "propose", record, source } });
+        action = await machine.round({ action: { kind: "propose", record, source } });
       } else {
-        for (const kind of ["attest", "propose"]) assert.equal((await machine.round()).kind, kind);
+        assert.equal((await machine.round()).kind, "attest");
+        action = await machine.round();
+        const wait = await machine.round();
+        assert.deepEqual([wait.kind, wait.name], ["wait", "replayDiffers"]);
       }
-      const next = own.json("control/cluster.json") as ClusterRecord;
-      assert.equal(next.generation, 2);
-      const notices = await readPossibleDataLoss(own.client, "test-bucket", next);
-      return notices.map(({ missing }) => missing).join("\n");
+      const readGeneration = () => (own.json("control/cluster.json") as ClusterRecord).generation;
+      const sources = [...own.objects.keys()].filter((key) => key.startsWith("control/sources/"));
+      assert.deepEqual([action.kind, readGeneration(), sources], ["propose", 1, []]);
+      await machine.chooseDamaged(action);
+      assert.equal(readGeneration(), 2);
+      return machine.processState.wrongReplay?.reason ?? "";
     } finally {
       await own.stop();
     }
   }
 
-  it("recovers from the log without a volume, and reports the lost updates", async () => {
+  it("leaves it to an operator to recover from the log, which loses updates", async () => {
     const { index, replayed, live } = getLostUpdates();
     const words = `after log entry ${index} it is at revision ${replayed}, and the cluster was at least at ${live}$`;
-    assert.match(await recoverAutomatically(index), new RegExp(words));
+    assert.match(await recoverAfterWait(index), new RegExp(words));
   });
 
-  it("recovers from a survivor whose own log has the refusal, and reports it", async () => {
+  it("leaves it to an operator to recover from a survivor whose log has the refusal", async () => {
     const { index, revision } = refused;
     const words = `after log entry ${index} it is at revision ${revision + 1}, and the cluster was at most at ${revision}$`;
-    assert.match(await recoverAutomatically(index, crashed), new RegExp(words));
+    assert.match(await recoverAfterWait(index, crashed), new RegExp(words));
   });
 });

@@ -142,14 +142,14 @@ test("a recovery from the bucket names the log's end, a lost generation and a re
     sha256: "",
   };
   const backup = { key: "backups/m1/b", sha256: "", rank, journal: [last] };
-  const recovered = { rank: end, revision: 7, replayMismatch: "it ends at revision 7, not 8" };
+  const recovered = { rank: end, revision: 7 };
   assert.deepEqual(
     describeRecoveryLoss("m3", 2, { kind: "backup", backup, upTo: end }, recovered),
     {
       what: "the cluster recovered from backups/m1/b and the log archive, as generation 3",
       copy: "journal/m1/x",
       missing:
-        "writes after revision 7 (about 1970-01-01T00:00:00Z), and all writes since generation 1 ended, and earlier writes too: it ends at revision 7, not 8",
+        "writes after revision 7 (about 1970-01-01T00:00:00Z), and all writes since generation 1 ended",
     },
   );
 });

@@ -70,4 +70,22 @@ describe("a backup and the log behind it", () => {
       needs: `an operator: the newest copy is in the bucket and cannot be recovered: ${notRecoverable}`,
     });
   });
+
+  it.each([
+    [1, 0, "replayDiffers"],
+    [1, 3600, "replayDiffers"],
+    [0, 0, "propose"],
+  ])(
+    "whose replay differed in generation %i, after %i s: %s",
+    (generation, stalledSeconds, next) => {
+      const attestations = (["m1", "m2", "m3"] as const).map((member) => attestation(member));
+      const found = { wrongReplay: { generation, reason: "it differs" }, stalledSeconds };
+      const action = planAfterAttesting(
+        facts({ roll: { ...roll, attestations, backups: [backup], ...found } }),
+        record({ phase: "rollCall" }),
+        attestation("m1", holding("m1")),
+      );
+      expect(action.kind === "wait" ? action.name : action.kind).toBe(next);
+    },
+  );
 });
