@@ -68,10 +68,10 @@ export async function compareSnapshotWithMembers(
 
 /** Has the members find out which of them is wrong, and throws. */
 export async function refuseSnapshot(etcd: EtcdEndpoint, reason: string): Promise<never> {
-  await requestKeyComparison(etcd);
-  throw new NonRetryableError(
-    `no backup was stored, because ${reason}. The members now compare their keys; an outvoted one rejoins, and the leader then takes a backup. \`etcd-cluster status\` shows the progress`,
-  );
+  const next = (await requestKeyComparison(etcd))
+    ? ". The members now compare their keys; an outvoted one rejoins, and the leader then takes a backup. `etcd-cluster status` shows the progress"
+    : "";
+  throw new NonRetryableError(`no backup was stored, because ${reason}${next}`);
 }
 
 /** Has etcd itself hash a restored copy of the snapshot, after each of these compactions. */

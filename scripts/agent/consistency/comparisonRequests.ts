@@ -12,14 +12,21 @@ const buildRequestKey = (memberId: string): string => `etcd-cluster/compare/${me
 /** Long enough for an agent that is busy or restarting. */
 const requestTtlSeconds = 3600;
 
-/** Asks every voter, because each agent stops only its own member. Never throws. */
-export async function requestKeyComparison(etcd: EtcdEndpoint): Promise<void> {
+/**
+ * Asks every voter, because each agent stops only its own member. Returns whether they were asked,
+ * which an only member is not. Never throws.
+ */
+export async function requestKeyComparison(etcd: EtcdEndpoint): Promise<boolean> {
   try {
-    for (const { id } of selectVoters(await etcd.memberList())) {
+    const voters = selectVoters(await etcd.memberList());
+    if (voters.length === 1) return false;
+    for (const { id } of voters) {
       await etcd.claim(buildRequestKey(id), "requested", requestTtlSeconds);
     }
+    return true;
   } catch (error) {
     logLine(`cannot ask the members to compare their keys: ${describeError(error)}`);
+    return false;
   }
 }
 
