@@ -18,6 +18,17 @@ type EnvVariables = Readonly<Record<string, string | undefined>>;
 
 const etcdctlTlsEnvNames = ["ETCDCTL_CACERT", "ETCDCTL_CERT", "ETCDCTL_KEY"];
 
+const skipVerifyEnvName = "ETCDCTL_INSECURE_SKIP_TLS_VERIFY";
+
+/** Reads a variable as etcdctl reads a boolean flag; undefined if it is not set. */
+function readBooleanFromEnv(environment: EnvVariables, name: string): boolean | undefined {
+  const value = environment[name] ?? "";
+  if (value === "") return undefined;
+  if (/^(1|t|T|true|True|TRUE)$/.test(value)) return true;
+  if (/^(0|f|F|false|False|FALSE)$/.test(value)) return false;
+  throw new UsageError(`${name} is ${JSON.stringify(value)}: expected true or false`);
+}
+
 /** Whether an argument is meant as endpoints, not as a file. */
 export function looksLikeEndpoints(text: string): boolean {
   return /^[a-z][a-z0-9]*:\/\/|^[^/]+:\d+(,|$)/i.test(text);
@@ -28,7 +39,11 @@ export function parseConnectionConfig(
   urls: string,
   environment: EnvVariables,
 ): EtcdConnectionConfig {
-  const hasTls = etcdctlTlsEnvNames.some((name) => (environment[name] ?? "") !== "");
+  const skipsVerification = readBooleanFromEnv(environment, skipVerifyEnvName) === true;
+  const hasTls =
+    skipsVerification ||
+    readBooleanFromEnv(environment, "ETCDCTL_INSECURE_TRANSPORT") === false ||
+    etcdctlTlsEnvNames.some((name) => (environment[name] ?? "") !== "");
   const endpoints = urls
     .split(",")
     .map((url) => url.trim().replace(/\/$/, ""))
@@ -46,7 +61,9 @@ export function parseConnectionConfig(
   }
   return {
     endpoints: endpoints.map((url) => (/:\d+$/.test(url) ? url : `${url}:2379`)),
-    ...(scheme === "https" ? { credentials: readTlsFromEnv(environment) } : {}),
+    ...(scheme === "https"
+      ? { credentials: { ...readTlsFromEnv(environment), skipsVerification } }
+      : {}),
     ...readLoginFromEnv(environment),
   };
 }
@@ -175,6 +192,8 @@ export async function connectToExternalEtcd(
     log("ETCDCTL_USER is not used: the other etcd has access control off");
     return connectToExternalEtcd(anonymous, signal, log);
   }
+  if (access.credentials?.skipsVerification === true)
+    log(`the other etcd's certificate is not checked: ${skipVerifyEnvName}`);
   const failures = access.endpoints.flatMap((endpoint, at) =>
     // Permission errors are left to the pre-migration checks, which list all problems together.
     errors[at] === undefined || isPermissionError(errors[at])

@@ -22,12 +22,13 @@ import {
   type KeyScanCursor,
   type EtcdKeyRange,
 } from "./paging.ts";
+import { setClientTls, type TlsCredentials } from "./trust.ts";
 import { isLoopbackHost } from "../aws/proxyVariables.ts";
 
 export interface EtcdConnectionConfig {
   /** Client URLs of one cluster, such as `https://10.0.0.4:2379`. */
   readonly endpoints: readonly string[];
-  readonly credentials?: IOptions["credentials"];
+  readonly credentials?: TlsCredentials;
   readonly auth?: IOptions["auth"];
 }
 
@@ -104,9 +105,8 @@ export class FailoverEtcdClient {
     const { credentials, auth } = this.access;
     const { attempt, ping, slowLink } = this.#timeoutsMs;
     const connectionIds = this.#connectionIds;
-    return new Etcd3({
+    const client = new Etcd3({
       hosts,
-      ...(credentials === undefined ? {} : { credentials }),
       ...(auth === undefined ? {} : { auth }),
       // Turn off etcd3's own policy: it repeats writes, and avoids a member for 5 s after 3
       // failures.
@@ -130,6 +130,8 @@ export class FailoverEtcdClient {
         "grpc.max_reconnect_backoff_ms": 1000,
       },
     });
+    if (credentials !== undefined) setClientTls(client, credentials);
+    return client;
   }
 
   close(): void {

@@ -5,6 +5,7 @@ import { get as plain, type IncomingMessage } from "node:http";
 import { get as secure } from "node:https";
 import { text } from "node:stream/consumers";
 import type { EtcdConnectionConfig } from "./failoverClient.ts";
+import { buildTlsOptions } from "./trust.ts";
 
 /** Returns the response of the first endpoint that answers; undefined if all refuse or hang up. */
 export async function httpGetFromEtcd(
@@ -13,11 +14,7 @@ export async function httpGetFromEtcd(
   timeoutMs = 5000,
 ): Promise<{ readonly status: number; readonly body: string } | "timedOut" | undefined> {
   let silence: "timedOut" | undefined;
-  const tls = {
-    ca: credentials?.rootCertificate,
-    cert: credentials?.certChain,
-    key: credentials?.privateKey,
-  };
+  const tls = credentials && buildTlsOptions(credentials);
   for (const endpoint of endpoints) {
     const get = endpoint.startsWith("https:") ? secure : plain;
     try {
