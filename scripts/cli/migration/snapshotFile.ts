@@ -6,7 +6,7 @@
 import { createHash } from "node:crypto";
 import { createReadStream, mkdtempSync } from "node:fs";
 import { open, opendir, stat } from "node:fs/promises";
-import { join, relative, resolve } from "node:path";
+import { dirname, join, relative, resolve } from "node:path";
 import { execa } from "execa";
 import { errorMessage } from "../../../components/contract/util/errorMessage.ts";
 import { sampleNames } from "../../../components/contract/api/migrationData.ts";
@@ -44,6 +44,12 @@ const unpackFlagsByProgram: Readonly<Record<string, string>> = {
   tar: "-xf",
   unzip: "-qq -o -P ''",
 };
+
+/**
+ * The exit code with which a program only warns, as of an absolute name or of bytes after the end.
+ * A wrong checksum has another code.
+ */
+const warningExitCodeByProgram: Readonly<Record<string, number>> = { unzip: 1, gzip: 2, xz: 2 };
 
 /** Magic bytes of files that users mistake for a snapshot, each with the explanation to print. */
 const nonSnapshotSignatures: readonly (readonly [MagicBytes, string])[] = [
@@ -125,16 +131,18 @@ export async function findEtcdDatabase(
         `${typed} is unpacked by ${format}, which is not on PATH: install it, or unpack the file yourself`,
       );
     }
-    if (ran.failed) {
+    const said = ran.stderr.trim().split("\n").slice(0, 3).join("; ");
+    const warningExitCode = warningExitCodeByProgram[format] ?? 0;
+    if (ran.failed && ran.exitCode !== warningExitCode) {
       const reason =
         ran.signal === "SIGXFSZ"
           ? `it has a file of more than ${formatByteSize(limitBytes)}`
-          : ran.stderr.trim().split("\n")[0] || `${format} failed`;
+          : said || `${format} failed`;
       throw new Error(
         `${typed} cannot be unpacked (${reason}): use another copy, or unpack it yourself`,
       );
     }
-    path = options === undefined ? file : await findDatabaseInFolder(typed, cwd);
+    path = options === undefined ? file : await findDatabaseInFolder(typed, cwd, { warning: said });
   }
   throw new Error(`${typed} is compressed over and over: unpack it yourself`);
 }
@@ -153,8 +161,25 @@ async function explainWrongFile(typed: string, path: string): Promise<Error> {
   );
 }
 
-/** Returns the folder's only database or, if it has none, its only archive. */
-async function findDatabaseInFolder(typed: string, folder: string): Promise<string> {
+/**
+ * Beside its `db`, a member may keep databases that a leader has sent, or that a defragmentation
+ * has left behind.
+ */
+function dropLeftoverDatabases(paths: readonly string[]): string[] {
+  const folders = new Set(paths.filter((path) => path.endsWith("/snap/db")).map(dirname));
+  return paths.filter((path) => path.endsWith("/snap/db") || !folders.has(dirname(path)));
+}
+
+/**
+ * Returns the folder's only database or, if it has none, its only archive.
+ *
+ * @param unpacked is given for an unpacked archive, with what its program has said
+ */
+async function findDatabaseInFolder(
+  typed: string,
+  folder: string,
+  unpacked?: { readonly warning: string },
+): Promise<string> {
   const found = { database: [] as string[], archive: [] as string[] };
   let count = 0;
   for await (const entry of await opendir(folder, { recursive: true })) {
@@ -167,12 +192,16 @@ async function findDatabaseInFolder(typed: string, folder: string): Promise<stri
     if (format !== undefined) found[format === "bbolt" ? "database" : "archive"].push(path);
   }
   const kind = found.database.length > 0 ? "database" : "archive";
-  const [only, ...more] = found[kind].sort();
-  if (only === undefined)
-    throw new Error(`${typed} holds no database of etcd: ${expectedFileHint}`);
+  const candidates = dropLeftoverDatabases(found[kind]).sort();
+  const [only, ...more] = candidates;
+  if (only === undefined) {
+    const warning = unpacked?.warning ? ` (${unpacked.warning})` : "";
+    throw new Error(`${typed} holds no database of etcd${warning}: ${expectedFileHint}`);
+  }
   if (more.length === 0) return only;
-  const names = sampleNames(found[kind].map((path) => relative(folder, path)));
-  throw new Error(`${typed} holds ${formatCountWithExamples(names, kind)}: name one of them`);
+  const names = sampleNames(candidates.map((path) => relative(folder, path)));
+  const remedy = `${unpacked === undefined ? "" : "unpack it, and "}name one of them`;
+  throw new Error(`${typed} holds ${formatCountWithExamples(names, kind)}: ${remedy}`);
 }
 
 async function verifyDatabaseFile(typed: string, path: string): Promise<SnapshotFileInfo> {

@@ -210,6 +210,14 @@ describe("a database is found by its content", () => {
     return join(cwd, "it");
   }
 
+  /** A script that zips files under the given names, which `zip` itself would tidy up. */
+  function zipAs(filesByName: Record<string, string>): string {
+    const writes = Object.entries(filesByName).map(
+      ([name, file]) => `z.writestr(${JSON.stringify(name)}, open("${file}", "rb").read())`,
+    );
+    return `echo {} > notes; python3 -c 'import zipfile; z = zipfile.ZipFile("it", "w"); ${writes.join("; ")}; z.close()'`;
+  }
+
   const packed = [
     ["gzip", "gzip < snapshot > it", true],
     ["zstd", "zstd < snapshot > it", true],
@@ -221,6 +229,16 @@ describe("a database is found by its content", () => {
     ["unzip", "python3 -m zipfile -c it snapshot", true],
     ["tar", "tar -czf it data", false],
     ["mv", "mv data it", false],
+    // RKE 1, k3s and RKE2, macOS's Finder, and Windows PowerShell 5.
+    ["unzip", zipAs({ "/backup/daily": "snapshot", "/etc/daily.rkestate": "notes" }), true],
+    ["unzip", zipAs({ "etcd-snapshot-node-1": "snapshot" }), true],
+    ["unzip", zipAs({ "a.db": "snapshot", "__MACOSX/._a.db": "notes" }), true],
+    ["unzip", zipAs({ "backup\\a.db": "snapshot" }), true],
+    ["tar", 'tar -Pczf it "$PWD/data"', false],
+    ["gzip", "gzip < snapshot > it; echo saved >> it", true],
+    // A member keeps the databases that it has received from a leader, and one of a broken defrag.
+    ["tar", "cp snapshot data/member/snap/0000000000000009.snap.db; tar -czf it data", false],
+    ["mv", "cp snapshot data/member/snap/db.tmp.123; mv data it", false],
   ] as const;
   for (const [program, script, hasHash] of packed) {
     it(`after ${script}`, async (test) => {
@@ -267,7 +285,15 @@ describe("a database is found by its content", () => {
     ["mkdir it", /it holds no database of etcd/],
     [
       "tar -cf it data snapshot",
-      /it holds 2 databases \("data\/member\/snap\/db", "snapshot"\): name one/,
+      /it holds 2 databases \("data\/member\/snap\/db", "snapshot"\): unpack it, and name one/,
+    ],
+    [
+      zipAs({ "/notes": "notes" }),
+      /it holds no database of etcd \(warning: +stripped absolute path spec from \/notes\): expected/,
+    ],
+    [
+      `${zipAs({ "/db": "snapshot" })}; printf x | dd of=it bs=1 seek=9000 conv=notrunc`,
+      /it cannot be unpacked \(.*bad CRC/,
     ],
   ] as const;
   for (const [script, message] of refused) {
