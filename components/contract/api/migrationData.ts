@@ -9,8 +9,6 @@ import { z } from "zod";
 /** Prefix of the agents' own etcd keys, which a migration never copies. */
 export const agentKeyPrefix = "etcd-cluster/";
 
-export const kubernetesKeyPrefix = "/registry/";
-
 /**
  * How far a migration bumps the revision above the source's: more than a day's worth at 10,000
  * writes a second.
@@ -111,6 +109,10 @@ export const databaseFileSummarySchema = z.object({
   users: nameSampleSchema,
   roles: nameSampleSchema,
   ownKeys: nameSampleSchema,
+  /** Keys whose lease is not in the file. Older agents omit it. */
+  orphans: nameSampleSchema.optional(),
+  /** The member ids of the file's CORRUPT alarms, in decimal. Older agents omit it. */
+  corruptMembers: z.array(z.string().regex(/^\d{1,20}$/)).optional(),
 });
 
 /** An agent's summary of an etcd database file that was uploaded for a migration. */

@@ -25,6 +25,7 @@ const etcdVersionSensitiveTests = [
   "cli/migrate",
   "cli/migratePreflight",
   "cli/migrateFile",
+  "cli/migrateFileChecks",
   "cli/migrateRandom",
   "cli/pastRandom",
   "etcd/balancerCheck",

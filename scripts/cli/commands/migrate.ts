@@ -37,9 +37,9 @@ import {
   listMigrationProblems,
   type MigrationDestination,
   type MigrationSource,
-  type RevisionHandling,
 } from "../migration/preflight.ts";
-import { convertFileToSource, verifyRestoredFile } from "../migration/verifyRestored.ts";
+import type { RevisionHandling } from "../migration/revisions.ts";
+import { inspectFileSource, verifyRestoredFile } from "../migration/verifyRestored.ts";
 import { formatCount } from "../migration/format.ts";
 import {
   applyMigrationRestore,
@@ -243,7 +243,7 @@ async function migrateFromFile(run: MigrateContext): Promise<MigrationVerificati
   const { file } = prepared;
   if (file === undefined) throw new Error(`${prepared.worker} has not said what the file holds`);
   const [from, to] = [
-    convertFileToSource(file),
+    await inspectFileSource(file, database.path, report.say.bind(report)),
     await inspectMigrationDestination(own, file.contents.largest.bytes),
   ];
   assertNoMigrationProblems(listMigrationProblems(from, to, "raised"));
@@ -267,7 +267,7 @@ async function migrateLiveEtcd(
     await assertMoveIsNotDone(from, to);
     const origin = await inspectMigrationSource(from, report);
     const destination = await inspectMigrationDestination(to, origin.contents?.largest.bytes ?? 0);
-    const revisions = await decideRevisionHandling(run, origin, destination);
+    const revisions = await decideRevisionHandling(options, to, origin, destination);
     const problems = listMigrationProblems(origin, destination, revisions);
     report.say(problems.length > 0 ? "" : formatMigrationPlan(origin, destination, revisions));
     assertNoMigrationProblems(problems);
@@ -280,12 +280,7 @@ async function migrateLiveEtcd(
         destination,
       );
     }
-    return await replicateAndSwitch(
-      run,
-      from,
-      to,
-      origin.running?.alarms.includes("moved") === true,
-    );
+    return await replicateAndSwitch(run, from, to, origin.alarms.includes("moved"));
   } finally {
     other.close();
   }
@@ -296,15 +291,13 @@ async function migrateLiveEtcd(
  * the margin counts as raised, so that a second run does not restart the cluster again.
  */
 async function decideRevisionHandling(
-  { options, own }: MigrateContext,
-  from: MigrationSource,
-  to: MigrationDestination,
+  options: MigrateCommandOptions,
+  to: FailoverEtcdClient,
+  { revision }: MigrationSource,
+  { write }: MigrationDestination,
 ): Promise<RevisionHandling> {
-  const isHigher =
-    options.direction === "in"
-      ? await isRevisionCompacted(own, from.revision + BigInt(migrationRevisionBump / 10))
-      : to.revision > from.revision;
-  if (isHigher) return "higher";
+  const margin = options.direction === "in" ? BigInt(migrationRevisionBump / 10) : 0n;
+  if (write !== "denied" && (await isRevisionCompacted(to, revision + margin))) return "higher";
   if (options.revisionsGoBack === true) return "lowerAsAsked";
   return options.direction === "in" ? "raised" : "lower";
 }
@@ -318,9 +311,11 @@ async function replicateAndSwitch(
   const isWanted = options.switch === true ? () => true : watchForEnterKey();
   const hint = isWanted() ? "" : ". Press Enter to switch";
   const beforeHandOver = async (revision: bigint): Promise<void> => {
-    if (options.direction === "out" || options.revisionsGoBack === true) return;
+    if (options.revisionsGoBack === true) return;
     if (await isRevisionCompacted(to, revision)) return;
-    throw new Error(`the old etcd's revision ${revision} has overtaken the cluster's`);
+    throw new Error(
+      `the old etcd's revision ${revision} has overtaken the new etcd's, so a watch that resumes would miss changes: run this again, which raises the new etcd's revisions or says how to`,
+    );
   };
   const request = { from, to, isWanted, hint, report, beforeHandOver };
   enterStep("copying");

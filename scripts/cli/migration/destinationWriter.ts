@@ -11,10 +11,22 @@ import { EtcdLeaseInvalidError, type ICompare, type IRequestOp, type ITxnRequest
 import { errorMessage } from "../../../components/contract/util/errorMessage.ts";
 import { KeyspaceStatsCounter } from "../../../components/contract/api/migrationData.ts";
 import type { KeyWrite } from "./changes.ts";
-import { describeClientWrites, findForeignChanges, formatChangedKeys } from "./clientWrites.ts";
+import {
+  describeClientWrites,
+  describeCompactedHistory,
+  findForeignChanges,
+  formatChangedKeys,
+} from "./clientWrites.ts";
 import { isNoSpaceError, isTooLargeError, type FailoverEtcdClient } from "./failoverClient.ts";
-import { LeaseMirror } from "./leases.ts";
-import { migrationMarkerKey, readMigrationMarker, type MigrationMarker } from "./marker.ts";
+import { LeaseGrantLog, LeaseMirror } from "./leases.ts";
+import {
+  formatMigrationReceipt,
+  migrationMarkerKey,
+  migrationReceiptKey,
+  readMigrationMarker,
+  readMigrationReceipt,
+  type MigrationMarker,
+} from "./marker.ts";
 import { quotaReachedMessage, checkDestinationEmpty, describeOversizedKey } from "./preflight.ts";
 import { listRaisedEtcdAlarms } from "./readOnly.ts";
 
@@ -38,6 +50,7 @@ export class DestinationWriter {
   /** The start of the marker key's value: the source's cluster id and this run's id. */
   readonly #owner: string;
   readonly #say: (text: string) => void;
+  readonly #grants: LeaseGrantLog;
   readonly leases: LeaseMirror;
   /** The marker key's `mod_revision`. */
   #mark: string;
@@ -54,6 +67,7 @@ export class DestinationWriter {
     source: FailoverEtcdClient,
     mark: MigrationMarker,
     say: (text: string) => void,
+    grants: LeaseGrantLog,
   ) {
     this.#etcd = etcd;
     this.#from = mark.from;
@@ -62,34 +76,39 @@ export class DestinationWriter {
     this.#mark = mark.revision;
     this.#version = mark.version;
     this.#checked = mark.checked;
-    this.leases = new LeaseMirror(source, etcd);
+    this.#grants = grants;
+    this.leases = new LeaseMirror(source, etcd, grants);
   }
 
   /**
    * Claims a destination that is empty, or that an earlier run from the same source began to fill.
    * @param from the source's cluster id
+   * @param grants is shared by all attempts of a run
    */
   static async open(
     etcd: FailoverEtcdClient,
     source: FailoverEtcdClient,
     from: string,
     say: (text: string) => void,
+    grants = new LeaseGrantLog(),
   ): Promise<DestinationWriter> {
     const revision = await etcd.revision();
     const mark = await readMigrationMarker(etcd);
     const keys = mark === undefined ? await etcd.count() : 0;
-    const isFree = keys === 0 && (mark?.from ?? from) === from;
-    const alarms = isFree ? [] : await listRaisedEtcdAlarms(source);
-    const problem = checkDestinationEmpty(
-      { keys, filledFrom: mark?.from },
-      { clusterId: from, alarms },
-    );
-    if (problem !== undefined) throw new Error(problem);
+    if (keys > 0 || (mark?.from ?? from) !== from) {
+      const [receipt, alarms, last] = await Promise.all([
+        readMigrationReceipt(etcd),
+        listRaisedEtcdAlarms(source),
+        source.revision(),
+      ]);
+      const to = { keys, filledFrom: mark?.from, receipt };
+      throw new Error(checkDestinationEmpty(to, { clusterId: from, alarms, revision: last }));
+    }
     const absent = { from, checked: revision, revision: "0", version: 0 };
-    const target = new DestinationWriter(etcd, source, mark ?? absent, say);
+    const target = new DestinationWriter(etcd, source, mark ?? absent, say, grants);
     try {
       await target.#checkRevisions(revision);
-      await target.write([]);
+      await target.write([{ key: migrationReceiptKey, value: undefined, lease: "0" }]);
     } catch (error) {
       target.close();
       throw error;
@@ -146,20 +165,18 @@ export class DestinationWriter {
   async #checkRevisions(upTo: bigint): Promise<void> {
     if (upTo <= this.#checked) return;
     const revisions = { after: this.#checked, upTo, mark: BigInt(this.#mark) };
-    const { changes, hasHistory } = await findForeignChanges(this.#etcd, revisions);
+    const { changes, hasHistory } = await findForeignChanges(this.#etcd, revisions, this.#grants);
     const writes = changes.filter(({ kind }) => kind === "client");
     if (writes.length > 0) throw new Error(describeClientWrites(writes, this.#from));
-    if (changes.length > 0) {
-      this.#say(
-        `a lease has expired at the new etcd, or a client has deleted its keys: ${formatChangedKeys(changes)} will be as in the old etcd again`,
-      );
-    }
-    if (!hasHistory) {
-      this.#say(
-        `the new etcd's history after revision ${this.#checked} has been compacted: if a client has deleted keys there, they are copied again`,
-      );
-    }
+    if (!hasHistory) throw new Error(describeCompactedHistory(this.#checked, this.#from));
     this.#checked = upTo;
+    if (changes.length === 0) return;
+    this.#say(
+      `a lease has expired at the new etcd, or was revoked: ${formatChangedKeys(changes)} will be as in the old etcd again`,
+    );
+    // Note this check in the marker at once: a later run would find the lease granted again, and
+    // take its end for a client's deletion.
+    await this.#transaction([[]]);
   }
 
   /** Whether an agent or an expiring lease has changed a key since the last call. */
@@ -170,9 +187,14 @@ export class DestinationWriter {
     return was;
   }
 
-  /** Deletes the marker key, which ends the migration. Returns the destination's revision. */
-  async handOver(): Promise<bigint> {
-    const revision = await this.#transaction([[]], true);
+  /**
+   * Replaces the marker key with a receipt, which ends the migration. Returns the destination's
+   * revision.
+   * @param last the source's last revision
+   */
+  async handOver(last: bigint): Promise<bigint> {
+    const receipt = Buffer.from(formatMigrationReceipt(this.#from, last));
+    const revision = await this.#transaction([[]], receipt);
     this.close();
     return revision;
   }
@@ -185,10 +207,14 @@ export class DestinationWriter {
   /**
    * Applies each step in a revision of its own. Concurrent requests arrive in any order, so each
    * request carries all steps, and the marker key's version selects the next one.
+   * @param receipt makes this transaction the hand-over
    */
-  async #transaction(steps: readonly (readonly IRequestOp[])[], isLast = false): Promise<bigint> {
+  async #transaction(steps: readonly (readonly IRequestOp[])[], receipt?: Buffer): Promise<bigint> {
     const [key, first] = [migrationMarkerKey, this.#version];
-    const value = Buffer.from(`${this.#owner} ${this.#checked} ${first}`);
+    const isLast = receipt !== undefined;
+    const proof = isLast
+      ? { key: migrationReceiptKey, value: receipt }
+      : { key, value: Buffer.from(`${this.#owner} ${this.#checked} ${first}`) };
     const isOurs: ICompare[] = [
       // These two match the values that begin with the owner and a space, which "!" follows.
       { key, target: "Value", result: "Greater", value: Buffer.from(`${this.#owner} `) },
@@ -206,10 +232,11 @@ export class DestinationWriter {
         ? isOurs
         : [{ key, target: "Mod", result: "Equal", mod_revision: this.#mark }],
       success: [
-        isLast ? { request_delete_range: { key } } : { request_put: { key, value } },
+        { request_put: proof },
+        ...(isLast ? [{ request_delete_range: { key } }] : []),
         ...(steps.length === 1 ? steps.flat() : steps.map(ifNext)),
       ],
-      failure: [{ request_range: { key } }],
+      failure: [{ request_range: { key: proof.key } }],
     };
     const answers = steps.map(async () =>
       this.#etcd.ask(async (client) => {
@@ -222,8 +249,7 @@ export class DestinationWriter {
     for (const { succeeded, header, responses } of await Promise.all(answers)) {
       const there = succeeded ? undefined : responses[0]?.response_range.kvs[0];
       // A failed compare is fine if an earlier attempt, whose response was lost, applied the step.
-      const wasMade = isLast ? there === undefined : there?.value.equals(value) === true;
-      if (!succeeded && !wasMade) throw new TakeoverError();
+      if (!succeeded && there?.value.equals(proof.value) !== true) throw new TakeoverError();
       const made = BigInt(there?.mod_revision ?? header.revision);
       if (made > revision) revision = made;
     }

@@ -1,13 +1,9 @@
 /** Inspects a migration's source and destination before it starts. Changes nothing. */
 
-import { Range } from "etcd3";
-import { z } from "zod";
 import {
-  kubernetesKeyPrefix,
   sampleNames,
   KeyspaceStatsCounter,
   type KeyspaceStats,
-  type NameSample,
 } from "../../../components/contract/api/migrationData.ts";
 import {
   isCompactedError,
@@ -27,7 +23,8 @@ import {
   type MigrationSource,
 } from "./preflight.ts";
 import { listRaisedEtcdAlarms, probeAlarmPermission } from "./readOnly.ts";
-import { readMigrationMarker } from "./marker.ts";
+import { readMigrationMarker, readMigrationReceipt } from "./marker.ts";
+import { listServedV2Keys, mayHaveV2Keys } from "./v2Keys.ts";
 import { sendNoOpWrite } from "./destinationWriter.ts";
 
 /** Returns the call's result, or undefined if etcd's access control denies it. */
@@ -55,10 +52,15 @@ export async function assertMoveIsNotDone(
 ): Promise<void> {
   const alarms = (await ignorePermissionError(listRaisedEtcdAlarms(from))) ?? [];
   if (!alarms.includes("moved")) return;
-  const destination = await inspectMigrationDestination(to, 0);
+  const [destination, { clusterId }, revision = 0n] = await Promise.all([
+    inspectMigrationDestination(to, 0),
+    readEtcdIdentity(from),
+    ignorePermissionError(from.revision()),
+  ]);
   // A destination that is read-only too, or is the source itself, is left to the other checks.
   if (destination.alarms.includes("moved")) return;
-  if (isMoveDone(destination, alarms)) throw new Error(describeDoneMove(destination.keys));
+  if (isMoveDone(destination, { clusterId, alarms, revision }))
+    throw new Error(describeDoneMove(destination.keys));
 }
 
 /** Reads every key to get the live data's size; etcd reports only the size including history. */
@@ -94,8 +96,7 @@ export async function inspectMigrationSource(
   const { version, clusterId } = await readEtcdIdentity(etcd);
   // Check the version first: an older etcd lacks some of the calls below.
   assertNoMigrationProblems([checkSourceVersion(version, true) ?? []].flat());
-  const { start: key, end: range_end } = Range.prefix(kubernetesKeyPrefix);
-  const [revision, leases, users, roles, ownKeys, alarms, mayStop, kubernetes, v2Keys, scan] =
+  const [revision, leases, users, roles, ownKeys, alarms, mayStop, v2Keys, scan] =
     await Promise.all([
       ignorePermissionError(etcd.revision()),
       ignorePermissionError(etcd.leases()),
@@ -104,10 +105,7 @@ export async function inspectMigrationSource(
       ignorePermissionError(etcd.ownKeys()),
       ignorePermissionError(listRaisedEtcdAlarms(etcd)),
       ignorePermissionError(probeAlarmPermission(etcd).then(() => true)),
-      ignorePermissionError(
-        etcd.ask(async (client) => client.kv.range({ key, range_end, count_only: true })),
-      ),
-      /^3\.[0-5]\./.test(version ?? "") ? listV2Keys(etcd) : sampleNames([]),
+      mayHaveV2Keys(version) ? listServedV2Keys(etcd) : sampleNames([]),
       ignorePermissionError(scanSourceKeys(etcd, report)),
     ]);
   return {
@@ -118,39 +116,11 @@ export async function inspectMigrationSource(
     users: users && sampleNames(users.users),
     roles: roles && sampleNames(roles.roles),
     ownKeys: sampleNames(ownKeys?.map((each) => each.key) ?? []),
-    running: {
-      clusterId,
-      alarms: alarms ?? [],
-      mayStop: mayStop ?? false,
-      isKubernetes: Number(kubernetes?.count ?? 0) > 0,
-      v2Keys,
-      orphans: scan?.orphans ?? [],
-    },
+    v2Keys,
+    orphans: sampleNames(scan?.orphans ?? []),
+    alarms: alarms ?? [],
+    running: { clusterId, mayStop: mayStop ?? false },
   };
-}
-
-const v2NodeSchema = z.object({
-  key: z.string().default("/"),
-  dir: z.boolean().default(false),
-  get nodes() {
-    return z.array(v2NodeSchema).optional();
-  },
-});
-
-async function listV2Keys({ access }: FailoverEtcdClient): Promise<NameSample | "unreadable"> {
-  const answer = await httpGetFromEtcd(access, "/v2/keys/?recursive=true&sorted=true");
-  if (answer === "timedOut") return "unreadable";
-  // The v2 API is off by default, and a port may serve gRPC only.
-  if (answer === undefined || answer.status === 404) return sampleNames([]);
-  const keysIn = ({ key, dir, nodes = [] }: z.infer<typeof v2NodeSchema>): string[] =>
-    dir ? nodes.flatMap(keysIn) : [key];
-  try {
-    return sampleNames(
-      keysIn(z.object({ node: v2NodeSchema }).parse(JSON.parse(answer.body)).node),
-    );
-  } catch {
-    return "unreadable";
-  }
 }
 
 /** `largest` is the size in bytes of the source's largest key with its value. */
@@ -158,11 +128,12 @@ export async function inspectMigrationDestination(
   etcd: FailoverEtcdClient,
   largest: number,
 ): Promise<MigrationDestination> {
-  const [identity, revision, keys, mark, alarms = [], metrics] = await Promise.all([
+  const [identity, revision, keys, mark, receipt, alarms = [], metrics] = await Promise.all([
     readEtcdIdentity(etcd),
     ignorePermissionError(etcd.revision()),
     ignorePermissionError(etcd.count()),
     ignorePermissionError(readMigrationMarker(etcd)),
+    ignorePermissionError(readMigrationReceipt(etcd)),
     ignorePermissionError(listRaisedEtcdAlarms(etcd)),
     httpGetFromEtcd(etcd.access, "/metrics"),
   ]);
@@ -173,6 +144,7 @@ export async function inspectMigrationDestination(
     revision: revision ?? 0n,
     keys: keys ?? 0,
     filledFrom: mark?.from,
+    receipt,
     alarms,
     // A negative quota means that etcd has no quota.
     quotaBytes: Number.isNaN(quota) ? undefined : quota < 0 ? Infinity : quota,

@@ -53,7 +53,7 @@ export function buildMigrationReport(
     switched: {
       known: "the move is done, and the old etcd is read-only",
       unknown: "whether the last comparison would have found a difference",
-      next: `give your clients the new endpoints; \`${repeat}\` says how to check, and moves nothing twice`,
+      next: `give your clients the new endpoints; \`${repeat}\` moves nothing twice`,
     },
     restoringFile: {
       known: "the cluster had no keys before",

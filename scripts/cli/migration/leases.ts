@@ -4,7 +4,12 @@
  * deletions are copied.
  */
 
-import { castGrpcError, EtcdLeaseInvalidError, GRPCUnavailableError } from "etcd3";
+import {
+  castGrpcError,
+  EtcdLeaseInvalidError,
+  GRPCUnavailableError,
+  type ILeaseGrantResponse,
+} from "etcd3";
 import { sampleNames } from "../../../components/contract/api/migrationData.ts";
 import { mapInBatches } from "../../../components/contract/util/batches.ts";
 import { etcdCallsAtOnce, errorMatches, type FailoverEtcdClient } from "./failoverClient.ts";
@@ -30,16 +35,39 @@ interface MirroredLease {
   since: number;
 }
 
+/** Remembers when a run has granted each lease, which proves that the lease did not exist then. */
+export class LeaseGrantLog {
+  readonly #revisions = new Map<string, Promise<bigint>>();
+
+  add(id: string, grant: Promise<ILeaseGrantResponse>): void {
+    const earlier = this.#revisions.get(id) ?? 0n;
+    this.#revisions.set(
+      id,
+      grant.then(
+        ({ header }) => BigInt(header.revision),
+        () => earlier,
+      ),
+    );
+  }
+
+  /** Waits for a grant that is under way. */
+  async wasGrantedSince(id: string, revision: bigint): Promise<boolean> {
+    return ((await this.#revisions.get(id)) ?? 0n) >= revision;
+  }
+}
+
 export class LeaseMirror {
   readonly #from: FailoverEtcdClient;
   readonly #to: FailoverEtcdClient;
+  readonly #grants: LeaseGrantLog;
   readonly #held = new Map<string, MirroredLease>();
   readonly #timer: NodeJS.Timeout;
   #renewing: Promise<void> | undefined;
   /** Whether a lease has expired at the destination, which deleted its keys there. */
   hasLost = false;
 
-  constructor(from: FailoverEtcdClient, to: FailoverEtcdClient) {
+  constructor(from: FailoverEtcdClient, to: FailoverEtcdClient, grants: LeaseGrantLog) {
+    this.#grants = grants;
     this.#from = from;
     this.#to = to;
     this.#timer = setInterval(() => {
@@ -99,10 +127,9 @@ export class LeaseMirror {
     const hold = (seconds: number): unknown =>
       this.#held.set(ID, { seconds, since, isLonger: seconds > TTL });
     try {
-      const lease = await this.#to.ask(async (client) =>
-        client.leaseClient.leaseGrant({ ID, TTL }),
-      );
-      hold(Number(lease.TTL));
+      const grant = this.#to.ask(async (client) => client.leaseClient.leaseGrant({ ID, TTL }));
+      this.#grants.add(ID, grant);
+      hold(Number((await grant).TTL));
     } catch (error) {
       // An earlier run, or a retried request, has granted this lease already. It may expire soon.
       if (!errorMatches(error, /lease already exists/)) throw error;

@@ -1,4 +1,4 @@
-/** The key that shows that a migration into an etcd is unfinished. */
+/** The keys that show that a migration into an etcd is unfinished, or which one has finished. */
 
 import { agentKeyPrefix } from "../../../components/contract/api/migrationData.ts";
 import type { FailoverEtcdClient } from "./failoverClient.ts";
@@ -33,4 +33,16 @@ export async function readMigrationMarker(
   // If every revision since then has put the marker, none of them is a client's.
   const areAllOurs = Number(BigInt(revision) - last) === version - Number(notedVersion);
   return { from, checked: areAllOurs ? BigInt(revision) : last, revision, version };
+}
+
+/** The hand-over puts this key, and the start of another migration deletes it. */
+export const migrationReceiptKey = Buffer.from(`${agentKeyPrefix}moved`);
+
+/** A receipt names the source's cluster id, and its last revision. */
+export const formatMigrationReceipt = (clusterId: string, revision: bigint): string =>
+  `${clusterId} ${revision}`;
+
+export async function readMigrationReceipt(etcd: FailoverEtcdClient): Promise<string | undefined> {
+  const [receipt] = await etcd.readKeys([migrationReceiptKey]);
+  return receipt?.value.toString();
 }

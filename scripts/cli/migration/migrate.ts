@@ -27,7 +27,7 @@ import {
   isAgentKey,
   type FailoverEtcdClient,
 } from "./failoverClient.ts";
-import { verifyLeaseTtls } from "./leases.ts";
+import { LeaseGrantLog, verifyLeaseTtls } from "./leases.ts";
 import { LeasedKeyOrder } from "./order.ts";
 import { fitRequestBytes } from "./requestSize.ts";
 import {
@@ -89,8 +89,9 @@ export async function migrateKeys(request: MigrationRequest): Promise<MigrationR
   const { from, to, report } = request;
   const { header } = await from.ask(async (client) => client.maintenance.status());
   const sourceId = BigInt(header.cluster_id).toString(16);
+  const [say, grants] = [report.say.bind(report), new LeaseGrantLog()];
   for (let attempt = 1; ; attempt += 1) {
-    const target = await DestinationWriter.open(to, from, sourceId, report.say.bind(report));
+    const target = await DestinationWriter.open(to, from, sourceId, say, grants);
     const at = await from.revision();
     const watch = new AllKeysWatch(from, at);
     try {
@@ -163,6 +164,7 @@ class MigrationAttempt {
         await this.#alignLeases(roundLimits.cutOffMs);
         if (await this.#target.wasDisturbed()) await this.#countBoth();
         await this.#request.beforeHandOver?.(this.#at);
+        return this.#at;
       },
     });
     return { stopMilliseconds, revisions: { from: this.#at, to: revision } };

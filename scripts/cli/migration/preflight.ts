@@ -7,7 +7,10 @@ import {
 } from "../../../components/contract/api/migrationData.ts";
 import { formatByteSize } from "../terminal/table.ts";
 import type { EtcdAlarmKind } from "./readOnly.ts";
-import { formatCount, formatCountWithExamples, formatKeySample } from "./format.ts";
+import { formatCount, formatCountWithExamples } from "./format.ts";
+import { formatMigrationReceipt } from "./marker.ts";
+import { checkRevisions, type RevisionHandling } from "./revisions.ts";
+import type { V2KeyListing } from "./v2Keys.ts";
 
 /** Facts about the source etcd or snapshot. Fields that the user may not read are undefined. */
 export interface MigrationSource {
@@ -18,18 +21,21 @@ export interface MigrationSource {
   readonly users: NameSample | undefined;
   readonly roles: NameSample | undefined;
   readonly ownKeys: NameSample;
+  /** Keys in etcd's separate v2 store, which a migration does not copy. */
+  readonly v2Keys: V2KeyListing;
+  /** Keys whose lease does not exist. */
+  readonly orphans: NameSample;
+  readonly alarms: readonly EtcdAlarmKind[];
   /** Facts that only a running etcd has; undefined if the source is a file. */
-  readonly running?: {
-    readonly clusterId: string;
-    readonly alarms: readonly EtcdAlarmKind[];
-    readonly mayStop: boolean;
-    readonly isKubernetes: boolean;
-    /** Keys in etcd's separate v2 store, which a migration does not copy. */
-    readonly v2Keys: NameSample | "unreadable";
-    /** Keys whose lease does not exist. */
-    readonly orphans?: readonly Buffer[];
-  };
+  readonly running?: { readonly clusterId: string; readonly mayStop: boolean };
 }
+
+/** What tells whether a destination's keys came from a running source. */
+interface SourceState extends Pick<MigrationSource, "alarms" | "revision"> {
+  readonly clusterId: string;
+}
+
+type DestinationState = Pick<MigrationDestination, "keys" | "filledFrom" | "receipt">;
 
 export interface MigrationDestination {
   readonly version: string | undefined;
@@ -38,6 +44,8 @@ export interface MigrationDestination {
   readonly keys: number;
   /** The id of the source cluster of an earlier, unfinished migration into this etcd. */
   readonly filledFrom: string | undefined;
+  /** The receipt of the last finished migration into this etcd. */
+  readonly receipt: string | undefined;
   readonly alarms: readonly EtcdAlarmKind[];
   /** The backend quota; undefined if etcd does not serve /metrics on its client port. */
   readonly quotaBytes: number | undefined;
@@ -45,17 +53,8 @@ export interface MigrationDestination {
   readonly write: "accepted" | "tooLarge" | "denied";
 }
 
-/**
- * Whether the destination's revision gets raised, is already higher than the source's, or is lower,
- * with or without `--revisions-go-back`.
- */
-export type RevisionHandling = "raised" | "higher" | "lower" | "lowerAsAsked";
-
 /** The minor versions of etcd 3 that a migration can make read-only. */
 const migratableMinorVersions = { oldest: 4, newest: 7 };
-
-/** The highest source revision that an agent can raise the cluster's revision above. */
-const maxRaisableRevision = 10n ** 15n - 1n;
 
 const bytesPerMiB = 2 ** 20;
 const bytesPerGiB = 2 ** 30;
@@ -66,19 +65,14 @@ const maxSettingValues = { requestMiB: 10, quotaGiB: 8 };
 /** Lists a few keys, to show which data an etcd holds. */
 const keySampleArguments = "get --prefix '' --keys-only --limit 10";
 
-/**
- * Whether the two ends look as a finished move leaves them. The hand-over deletes the marker, so
- * nothing proves that the destination's keys came from this source.
- */
-export function isMoveDone(
-  { keys, filledFrom }: Pick<MigrationDestination, "keys" | "filledFrom">,
-  sourceAlarms: readonly EtcdAlarmKind[],
-): boolean {
-  return sourceAlarms.includes("moved") && filledFrom === undefined && keys > 0;
+/** Whether the source is read-only, and the destination was handed over with its last revision. */
+export function isMoveDone(to: DestinationState, from: SourceState): boolean {
+  const hasReceipt = to.receipt === formatMigrationReceipt(from.clusterId, from.revision);
+  return from.alarms.includes("moved") && hasReceipt && to.filledFrom === undefined && to.keys > 0;
 }
 
 export function describeDoneMove(keys: number): string {
-  return `the move is done already: a switch has made the old etcd read-only, and the new one has ${formatCount(keys, "key")}. Keep them, and give your clients the new endpoints. To check that they are this etcd's, compare \`etcdctl ${keySampleArguments}\` at both ends (in the cluster, with \`etcd-cluster etcdctl --\`)`;
+  return `the move is done already: its switch has made the old etcd read-only, and the new one has ${formatCount(keys, "key")}. Keep them, and give your clients the new endpoints`;
 }
 
 /**
@@ -88,11 +82,11 @@ export function describeDoneMove(keys: number): string {
  * @param from undefined for a file
  */
 export function checkDestinationEmpty(
-  to: Pick<MigrationDestination, "keys" | "filledFrom">,
-  from: { readonly clusterId: string; readonly alarms: readonly EtcdAlarmKind[] } | undefined,
+  to: DestinationState,
+  from: SourceState | undefined,
 ): string | undefined {
   const { keys, filledFrom } = to;
-  if (from !== undefined && isMoveDone(to, from.alarms)) return describeDoneMove(keys);
+  if (from !== undefined && isMoveDone(to, from)) return describeDoneMove(keys);
   if (filledFrom !== undefined && filledFrom !== from?.clusterId) {
     const alternative = from?.alarms.includes("moved")
       ? "use an empty one"
@@ -100,6 +94,9 @@ export function checkDestinationEmpty(
     return `the new etcd is being filled from another one, of cluster ${filledFrom}: finish that, or ${alternative}`;
   }
   if (filledFrom !== undefined || keys === 0) return undefined;
+  if (from?.alarms.includes("moved") === true) {
+    return `a switch has made the old etcd read-only, but nothing shows that the new etcd's ${formatCount(keys, "key")} came from it: check the endpoints, and find out where that switch went before you change clients or keys. To compare, run \`etcdctl ${keySampleArguments}\` at both ends (in the cluster, with \`etcd-cluster etcdctl --\`)`;
+  }
   const problem = `the new etcd has ${formatCount(keys, "key")} already, which a move would delete`;
   return from === undefined
     ? `${problem}. If \`etcd-cluster etcdctl -- ${keySampleArguments}\` shows the file's keys, an earlier run has restored it: keep them. Otherwise use an empty cluster`
@@ -157,6 +154,26 @@ function checkSourcePermissions({ contents, running }: MigrationSource): string 
     : `the old etcd's user may not ${lacks.join(", nor ")}: name one with the role root, by ETCDCTL_USER and ETCDCTL_PASSWORD, or by the common name of ETCDCTL_CERT`;
 }
 
+/** Lists what is wrong with the source's data. A file is mended in an etcd started from it. */
+function listSourceDataProblems(from: MigrationSource): (string | false)[] {
+  const { alarms, orphans, contents, v2Keys, running } = from;
+  const viaEtcd =
+    running === undefined ? "start an etcd from the file to move from, and there " : "";
+  const corruptRemedy =
+    running === undefined
+      ? `use an older file, or ${viaEtcd}check the keys, and run \`etcdctl alarm disarm\``
+      : "remove that member, and run `etcdctl alarm disarm` there";
+  const ofV2 = describeV2Keys(v2Keys, running !== undefined);
+  return [
+    alarms.includes("CORRUPT") &&
+      `the old etcd has the alarm CORRUPT, so a member's keys may be wrong: ${corruptRemedy}`,
+    orphans.count > 0 &&
+      `the old etcd has ${formatCountWithExamples(orphans, "key")} whose lease does not exist: ${viaEtcd}delete each, or write it again without a lease`,
+    contents?.keys === 0 &&
+      `the old etcd has no keys to move: check that you have named the right one${ofV2 === undefined ? "" : `. A move leaves behind ${ofV2}`}`,
+  ];
+}
+
 /** Lists all that blocks the migration, with remedies. Without a source, checks the destination. */
 export function listMigrationProblems(
   from: MigrationSource | undefined,
@@ -170,23 +187,17 @@ export function listMigrationProblems(
   return [
     from && checkSourceVersion(from.version, running !== undefined),
     from && checkSourcePermissions(from),
-    running?.alarms.includes("CORRUPT") === true &&
-      "the old etcd has the alarm CORRUPT, so a member's keys may be wrong: remove that member, and run `etcdctl alarm disarm` there",
-    running?.orphans?.[0] &&
-      `the old etcd has ${formatKeySample(running.orphans)} whose lease does not exist: delete each, or write it again without a lease`,
-    checkDestinationEmpty(to, running),
+    ...(from === undefined ? [] : listSourceDataProblems(from)),
+    checkDestinationEmpty(to, from && running && { ...from, ...running }),
     to.alarms.length > 0 &&
       `the new etcd accepts no writes, because ${to.alarms.includes("moved") ? "its keys have been moved away" : `of the alarm ${to.alarms.join()}`}: see \`etcdctl alarm list\` and \`etcdctl alarm disarm\` there`,
     to.write === "denied" &&
       "the new etcd's user may not read and write all keys: name one with the role root",
     contents && checkDataFitsQuota(contents, to.quotaBytes),
     contents && to.write === "tooLarge" && describeOversizedKey(contents.largest),
-    revisions === "raised" &&
-      (from?.revision ?? 0n) > maxRaisableRevision &&
-      `the old etcd's revision has more than 15 digits, and the cluster's cannot be raised so far: add --revisions-go-back, and restart everything that watches after the move`,
-    revisions === "lower" &&
-      running?.isKubernetes === true &&
-      `Kubernetes' clients remember revisions, and would miss changes after a move from revision ${from?.revision ?? 0n} to ${to.revision}: raise the new etcd's first (docs/moving.md#moving-out), or add --revisions-go-back, and restart everything that watches after the move`,
+    from &&
+      to.write !== "denied" &&
+      checkRevisions(revisions, { from: from.revision, to: to.revision }, running !== undefined),
   ].filter((problem) => typeof problem === "string");
 }
 
@@ -209,21 +220,29 @@ const revisionHandlingNotes: Readonly<Record<RevisionHandling, string>> = {
   lowerAsAsked: lowerRevisionsWarning,
 };
 
-function listUnmigratedData({ users, roles, ownKeys, running }: MigrationSource): string[] {
+function describeV2Keys(keys: V2KeyListing, isRunning: boolean): string | undefined {
+  if (keys === "unreadable") return "keys of the v2 API, which could not be listed";
+  if (keys === "notInFile")
+    return "keys of the v2 API, if there are any: only a whole data directory shows them";
+  if (keys.count === 0) return undefined;
+  const remark = isRunning
+    ? "whose writes the switch does not stop"
+    : "some of which may have expired";
+  return `${formatCountWithExamples(keys, "key")} of the v2 API, ${remark}`;
+}
+
+function listUnmigratedData({ users, roles, ownKeys, v2Keys, running }: MigrationSource): string[] {
   const some = (what: NameSample | undefined, noun: string, remark: string): string[] =>
     what === undefined || what.count === 0
       ? []
       : [`${formatCountWithExamples(what, noun)}${remark}`];
-  const v2Keys = running?.v2Keys;
   return [
     "the history: earlier values of keys",
     ...(users === undefined ? ["users and roles, which only the role root may list"] : []),
     ...some(users, "user", ": the new etcd keeps its own (accessControl)"),
     ...some(roles, "role", ""),
     ...some(ownKeys, "key", `: ${agentKeyPrefix} is the prefix of a cluster's agents`),
-    ...(v2Keys === "unreadable"
-      ? ["keys of the v2 API, which could not be listed"]
-      : some(v2Keys, "key", " of the v2 API, whose writes the switch does not stop")),
+    ...[describeV2Keys(v2Keys, running !== undefined) ?? []].flat(),
   ];
 }
 

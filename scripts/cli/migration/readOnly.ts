@@ -46,9 +46,13 @@ export async function probeAlarmPermission(etcd: FailoverEtcdClient): Promise<vo
 /** `moved` is the CORRUPT alarm that a migration raises to make its source read-only. */
 export type EtcdAlarmKind = "NOSPACE" | "CORRUPT" | "moved";
 
+/** @param memberId in decimal */
+export function classifyEtcdAlarm(memberId: string, type: string): EtcdAlarmKind {
+  if (memberId === readOnlyAlarm.memberID) return "moved";
+  return type === "Corrupt" ? "CORRUPT" : "NOSPACE";
+}
+
 export async function listRaisedEtcdAlarms(etcd: FailoverEtcdClient): Promise<EtcdAlarmKind[]> {
   const { alarms } = await etcd.ask(async (client) => client.maintenance.alarm({ action: "Get" }));
-  return alarms.map(({ memberID, alarm: kind }) =>
-    memberID === readOnlyAlarm.memberID ? "moved" : kind === "Corrupt" ? "CORRUPT" : "NOSPACE",
-  );
+  return alarms.map(({ memberID, alarm }) => classifyEtcdAlarm(memberID, alarm));
 }

@@ -19,8 +19,8 @@ export interface SwitchoverRequest {
   readonly to: FailoverEtcdClient;
   readonly target: DestinationWriter;
   readonly say: (text: string) => void;
-  /** Copies the last changes; throws to cancel the hand-over. */
-  readonly finishCopy: () => Promise<void>;
+  /** Copies the last changes, and returns their revision; throws to cancel the hand-over. */
+  readonly finishCopy: () => Promise<bigint>;
 }
 
 /**
@@ -44,8 +44,7 @@ export async function switchToDestination(
   }, stalledSwitchMs);
   try {
     await makeEtcdReadOnly(from);
-    await finishCopy();
-    const revision = await target.handOver();
+    const revision = await target.handOver(await finishCopy());
     return { revision, stopMilliseconds: Math.round(performance.now() - began) };
   } catch (error) {
     clearTimeout(stallTimer);

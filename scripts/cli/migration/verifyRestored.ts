@@ -10,20 +10,32 @@ import { verifyLeaseTtls } from "./leases.ts";
 import type { MigrationVerification, MigrationReporter } from "./migrate.ts";
 import type { MigrationSource } from "./preflight.ts";
 import { formatCountWithExamples } from "./format.ts";
+import { classifyEtcdAlarm } from "./readOnly.ts";
+import { listStoredV2Keys, mayHaveV2Keys } from "./v2Keys.ts";
 
-/** Describes a snapshot file as the source of a migration. */
-export function convertFileToSource(file: DatabaseFileSummary): MigrationSource {
-  const { version, contents, users, roles, ownKeys } = file;
-  const minor = version.split(".").slice(0, 2).join(".");
-  const leases = file.leases.length;
+/**
+ * Describes a snapshot file as the source of a migration.
+ *
+ * @param database the path of the database that `file` sums up
+ */
+export async function inspectFileSource(
+  file: DatabaseFileSummary,
+  database: string,
+  say: (text: string) => void,
+): Promise<MigrationSource> {
+  const { contents, users, roles, ownKeys, orphans = sampleNames([]) } = file;
+  const version = file.version.split(".").slice(0, 2).join(".") || undefined;
   return {
-    version: minor || undefined,
+    version,
     revision: BigInt(file.revision),
     contents,
-    leases,
+    leases: file.leases.length,
     users,
     roles,
     ownKeys,
+    v2Keys: mayHaveV2Keys(version) ? await listStoredV2Keys(database, say) : sampleNames([]),
+    orphans,
+    alarms: (file.corruptMembers ?? []).map((id) => classifyEtcdAlarm(id, "Corrupt")),
   };
 }
 

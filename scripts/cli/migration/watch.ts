@@ -13,8 +13,8 @@ import { isTransientEtcdError, type FailoverEtcdClient } from "./failoverClient.
 import type { KeyWrite } from "./changes.ts";
 
 interface WatchedChange extends KeyWrite {
-  /** A deleted key's lease; only with `readsDeletedKeys`. */
-  readonly leaseBeforeDeletion?: string | undefined;
+  /** A deleted key's lease and last revision; only with `readsDeletedKeys`. */
+  readonly deleted?: Pick<IKeyValue, "lease" | "mod_revision"> | undefined;
 }
 
 /** The key changes of one etcd revision. */
@@ -168,9 +168,11 @@ export class AllKeysWatch {
   #take(events: readonly IEvent[]): void {
     for (const { type, kv, prev_kv } of events) {
       const revision = BigInt(kv.mod_revision);
-      const leaseBeforeDeletion = (prev_kv as IKeyValue | null)?.lease;
-      const change =
-        type === "Put" ? kv : { key: kv.key, value: undefined, lease: "0", leaseBeforeDeletion };
+      const before = prev_kv as IKeyValue | null;
+      const deleted = before
+        ? { lease: before.lease, mod_revision: before.mod_revision }
+        : undefined;
+      const change = type === "Put" ? kv : { key: kv.key, value: undefined, lease: "0", deleted };
       const last = this.#waiting.at(-1);
       if (last?.revision === revision) last.changes.push(change);
       else this.#waiting.push({ revision, changes: [change] });

@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { after, afterEach, beforeEach, it } from "node:test";
 import { DestinationWriter } from "../../../scripts/cli/migration/destinationWriter.ts";
 import { migrateKeys, type MigrationRequest } from "../../../scripts/cli/migration/migrate.ts";
+import { scaleDeadline } from "../../support/deadline.ts";
 import { createReportRecorder, dump, Ends, put, type Side } from "../../support/etcd/moveEnds.ts";
 import { until } from "../../support/poll.ts";
 
@@ -60,11 +61,22 @@ const read = async (key: string): Promise<string | null> => fresh.client.get(key
 const matchRefusal = (key: string): RegExp =>
   new RegExp(`a client has changed 1 key \\("${key}"\\) in the new etcd`);
 
+const compactionRefusal = /the new etcd's history after revision \d+ has been compacted, so/;
+
+async function followRemedy(message: string): Promise<void> {
+  const [, remedy = assert.fail(message)] = /`etcdctl (.+?)`/.exec(message) ?? [];
+  await fresh.processes.etcdctl(fresh.member, ...remedy.split(" "));
+}
+
+const openWriter = async (): Promise<DestinationWriter> =>
+  ends.closing(await DestinationWriter.open(fresh.etcd, old.etcd, "1", () => undefined));
+
 for (const [what, key, change, value] of [
   ["a new key", "new", write, "early"],
   ["a new value", "copied", write, "early"],
   ["a key with the client's own lease", "new", writeWithLease, "early"],
   ["a deletion", "copied", remove, null],
+  ["the deletion of a key with a lease", "lock", remove, null],
 ] as const) {
   it(`${what} stops every run and stays, until the remedy is followed`, async () => {
     await assert.rejects(
@@ -75,8 +87,7 @@ for (const [what, key, change, value] of [
     const message = await move().then(() => "", String);
     assert.match(message, matchRefusal(key));
     assert.equal(await read(key), value);
-    const [, remedy = assert.fail()] = /`etcdctl (.+?)`/.exec(message) ?? [];
-    await fresh.processes.etcdctl(fresh.member, ...remedy.split(" "));
+    await followRemedy(message);
     assert.deepEqual(await move(), []);
     assert.deepEqual(await dump(fresh), await dump(old));
   });
@@ -124,21 +135,57 @@ it("a key with a lease that has stopped a run stops the next, even after a compa
 });
 
 it("a run's last batch of ordered keys is not taken for a client's after a compaction", async () => {
-  const open = async () => DestinationWriter.open(fresh.etcd, old.etcd, "1", () => undefined);
   const step = (key: string) => [{ key: Buffer.from(key), value: Buffer.of(), lease: "7" }];
-  const first = await open();
+  const first = await openWriter();
   await first.write(step("a"), step("b"), step("c"));
   first.close();
   await compactHistory();
-  await assert.doesNotReject(async () => {
-    (await open()).close();
-  });
+  await assert.rejects(openWriter(), compactionRefusal);
 });
 
-it("a compaction between two runs is only a warning", async () => {
+it("a deletion that a compaction hides stays, until the remedy is followed", async () => {
   await interruptMove();
+  await remove("copied");
   await compactHistory();
-  assert.match((await move()).join("\n"), /^the new etcd's history .* they are copied again$/);
+  const message = await move().then(() => "", String);
+  assert.match(message, compactionRefusal);
+  assert.equal(await read("copied"), null);
+  await followRemedy(message);
+  assert.deepEqual(await move(), []);
+  assert.equal(await read("copied"), "old");
+});
+
+it("a compaction that hides no change does not stop a move", async () => {
+  await interruptMove();
+  await fresh.client.kv.compact({ revision: String(await fresh.etcd.revision()), physical: true });
+  assert.deepEqual(await move(), []);
+});
+
+it("a deletion is found after its lease has ended, if another key of the lease outlived it", async () => {
+  await old.client.kv.txn({ success: [put("other lock", "old", "7")] });
+  await interruptMove();
+  await remove("lock");
+  await fresh.client.leaseClient.leaseRevoke({ ID: "7" });
+  await assert.rejects(move(), matchRefusal("lock"));
+  assert.equal(await read("lock"), null);
+});
+
+it("a real expiry between two runs does not stop a move", async () => {
+  const { ID: lease } = await fresh.client.leaseClient.leaseGrant({ TTL: scaleDeadline(1) });
+  // The marker's put makes this transaction one of the move's.
+  await fresh.client.kv.txn({ success: [put("etcd-cluster/move", "1"), put("brief", "", lease)] });
+  await until("the lease expires", async () => (await read("brief")) === null);
+  await openWriter();
+});
+
+it("a lease's end is not taken for a deletion after the move has granted the lease again", async () => {
+  const first = await openWriter();
+  await first.write([{ key: Buffer.from("lock"), value: Buffer.of(), lease: "7" }]);
+  const second = await openWriter();
+  await fresh.client.leaseClient.leaseRevoke({ ID: "7" });
+  await second.leases.grantMissing(["7"]);
+  await second.assertSoleWriter();
+  await openWriter();
 });
 
 it("the keys of a lease that ends between two runs are named, and an agent's are not", async () => {
@@ -147,7 +194,7 @@ it("the keys of a lease that ends between two runs are named, and an agent's are
   await remove("etcd-cluster/turn");
   await fresh.client.leaseClient.leaseRevoke({ ID: "7" });
   assert.deepEqual(await move(), [
-    'a lease has expired at the new etcd, or a client has deleted its keys: 1 key ("lock") will be as in the old etcd again',
+    'a lease has expired at the new etcd, or was revoked: 1 key ("lock") will be as in the old etcd again',
   ]);
   assert.deepEqual(await dump(fresh), await dump(old));
 });

@@ -112,7 +112,50 @@ const ask = async (member: Member, ...args: readonly string[]): Promise<string> 
 const moving = async (...args: readonly string[]): Promise<{ exitCode?: number; stderr: string }> =>
   execa(process.execPath, [script, ...args], { env: environment, reject: false, stdin: "ignore" });
 
+/** Runs move.ts in a terminal, and types a key when it asks for Enter. */
+async function typeAtPrompt(words: readonly string[], key: string, before?: () => Promise<void>) {
+  const line = `exec ${process.execPath} ${script} ${words.join(" ")}`;
+  const options = { env: environment, reject: false, stdin: "pipe", all: true } as const;
+  const run = execa("script", ["-qec", line, "/dev/null"], options);
+  let said = "";
+  run.all.on("data", (chunk: Buffer) => {
+    said += chunk.toString();
+  });
+  const findPrompt = () => said.includes("Press Enter to switch") || undefined;
+  try {
+    await poll(findPrompt, 60, 50, () => new Error(said));
+    await before?.();
+  } catch (error) {
+    run.kill();
+    throw error;
+  }
+  run.stdin.write(key);
+  const { exitCode } = await run;
+  assert.ok(!said.includes(password));
+  return { exitCode, said };
+}
+
+async function readRevision(member: Member): Promise<bigint> {
+  const fields = await ask(member, "get", "any", "--write-out=fields");
+  return BigInt(/"Revision" : (\d+)/.exec(fields)?.[1] ?? assert.fail(fields));
+}
+
+/** Writes a key that no move copies, up to at least this revision. Returns the newest one. */
+async function raiseRevision(member: Member, wanted: bigint): Promise<bigint> {
+  for (let at = await readRevision(member); at < wanted; at += 1n)
+    await ask(member, "put", "etcd-cluster/probe", "");
+  return readRevision(member);
+}
+
 describe("move.ts", () => {
+  it("refuses to move out nothing", async () => {
+    await ask(other, "del", "theirs");
+    const { exitCode, stderr } = await moving("--to", otherUrl, "--check", "--revisions-go-back");
+    await ask(other, "put", "theirs", "1");
+    assert.equal(exitCode, 1);
+    assert.match(stderr, /1 problem:\n {2}- the old etcd has no keys to move: /);
+  });
+
   it("without a terminal, switches only when told so in advance", async () => {
     const { exitCode, stderr } = await moving("--from", otherUrl);
     assert.equal(exitCode, 2, stderr);
@@ -144,29 +187,8 @@ describe("move.ts", () => {
   });
 
   it("moves in when Enter is pressed, with a user's password; Ctrl-C before that ends it", async () => {
-    const begin = () =>
-      execa(
-        "script",
-        [
-          "-qec",
-          `exec ${process.execPath} ${script} --from ${otherUrl} --revisions-go-back`,
-          "/dev/null",
-        ],
-        { env: environment, reject: false, stdin: "pipe", all: true },
-      );
-    const type = async (run: ReturnType<typeof begin>, key: string) => {
-      let said = "";
-      run.all.on("data", (chunk: Buffer) => {
-        said += chunk.toString();
-      });
-      const findPrompt = () => said.includes("Press Enter to switch") || undefined;
-      await poll(findPrompt, 60, 50, () => new Error(said));
-      run.stdin.write(key);
-      const { exitCode } = await run;
-      assert.ok(!said.includes(password));
-      return { exitCode, said };
-    };
-    const ended = await type(begin(), "\u0003");
+    const words = ["--from", otherUrl, "--revisions-go-back"];
+    const ended = await typeAtPrompt(words, "\u0003");
     assert.match(ended.said, /Not switched.*interrupted/s);
     assert.ok(
       ended.said.includes(`next: \`etcd-cluster migrate in ${otherUrl} --revisions-go-back\``),
@@ -175,7 +197,7 @@ describe("move.ts", () => {
     assert.equal(ended.exitCode, 1);
     await ask(other, "put", "theirs", "2");
 
-    const { exitCode, said } = await type(begin(), "\n");
+    const { exitCode, said } = await typeAtPrompt(words, "\n");
     assert.equal(exitCode, 0, said);
     assert.match(said, /- 1 user \("root"\)/);
     assert.match(said, /Switched: .*all keys are the same \(1 key, 0 leases\)/s);
@@ -187,15 +209,41 @@ describe("move.ts", () => {
     assert.equal(exitCode, 1);
     assert.match(
       stderr,
-      /^\S+ the move is done already: .* has 1 key\. Keep them, .* at both ends.*$/,
+      /^\S+ the move is done already: .* has 1 key\. Keep them, and give your clients the new endpoints$/,
     );
     await assert.rejects(ask(other, "put", "theirs", "9"), /corrupt cluster/);
   });
 
-  it("moves out again", async () => {
-    await ask(own, "put", "theirs", "3");
+  it("refuses to move out to lower revisions, and to higher ones that are not compacted", async () => {
     await ask(other, "alarm", "disarm");
     await ask(other, "del", "theirs");
+    const revision = await raiseRevision(own, (await readRevision(other)) + 1n);
+    const lower = await moving("--to", otherUrl, "--switch");
+    assert.equal(lower.exitCode, 1);
+    assert.match(
+      lower.stderr,
+      RegExp(`1 problem:\n.* --mark-compacted --bump-revision ${revision + 1_000_000_000n}\``),
+    );
+    const higher = await raiseRevision(other, revision + 2n);
+    const uncompacted = await moving("--to", otherUrl, "--switch");
+    assert.equal(uncompacted.exitCode, 1);
+    assert.match(uncompacted.stderr, RegExp(`1 problem:\n.* \`etcdctl compact ${higher}\``));
+    assert.equal(await ask(other, "get", "theirs"), "");
+    await ask(other, "compact", String(higher));
+  });
+
+  it("does not switch if the cluster's revision overtakes the other etcd's during the copy", async () => {
+    const { exitCode, said } = await typeAtPrompt(["--to", otherUrl], "\n", async () => {
+      await raiseRevision(own, await readRevision(other));
+    });
+    assert.equal(exitCode, 1, said);
+    assert.match(said, /Not switched.*the old etcd's revision \d+ has overtaken/s);
+    await ask(own, "put", "theirs", "3");
+  });
+
+  it("moves out again", async () => {
+    await ask(other, "del", "", "--prefix");
+    await ask(other, "compact", String(await raiseRevision(other, (await readRevision(own)) + 1n)));
     const { exitCode, stderr } = await moving("--to", otherUrl, "--switch");
     assert.equal(exitCode, 0, stderr);
     assert.equal(await ask(other, "get", "theirs", "--print-value-only"), "3");

@@ -19,6 +19,7 @@ import {
   Ends,
   fill,
   neverAborted,
+  type Side,
 } from "../../support/etcd/moveEnds.ts";
 import { until } from "../../support/poll.ts";
 
@@ -89,6 +90,36 @@ for (const lost of ["request", "answer"] as const) {
     assert.deepEqual(await dump(fresh), await dump(old));
   });
 }
+
+it("a move is done only at the etcd that has received these very keys", async () => {
+  const { old, fresh, later } = await prepareRuns();
+  const [unrelated, second] = await Promise.all([ends.side(), ends.side()]);
+  await fill(unrelated, 100);
+  const assertUnknownOrigin = async ({ etcd: to }: Side): Promise<void> => {
+    await assertMoveIsNotDone(old.etcd, to);
+    await assert.rejects(migrateKeys({ ...later, to }), {
+      message:
+        "a switch has made the old etcd read-only, but nothing shows that the new etcd's 100 keys came from it: check the endpoints, and find out where that switch went before you change clients or keys. To compare, run `etcdctl get --prefix '' --keys-only --limit 10` at both ends (in the cluster, with `etcd-cluster etcdctl --`)",
+    });
+  };
+  await migrateKeys(later);
+  await assertUnknownOrigin(unrelated);
+  await assert.rejects(assertMoveIsNotDone(old.etcd, fresh.etcd), /the move is done already/);
+
+  await old.processes.etcdctl(old.member, "alarm", "disarm");
+  await old.processes.put(old.member, "after going back", "1");
+  await migrateKeys({ ...later, to: second.etcd });
+  await assertUnknownOrigin(fresh);
+  await assert.rejects(assertMoveIsNotDone(old.etcd, second.etcd), /the move is done already/);
+});
+
+it("a new etcd that is emptied just before the hand-over is not called switched", async () => {
+  const { fresh, later } = await prepareRuns();
+  const beforeHandOver = async () => {
+    await fresh.client.delete().all();
+  };
+  await assert.rejects(migrateKeys({ ...later, beforeHandOver }), /another run has taken over/);
+});
 
 it("a new etcd that is lost before the hand-over makes the old one writable again", async () => {
   const { old, first } = await prepareRuns();

@@ -1,6 +1,5 @@
 /** The two ends of a move, as etcd processes, and what is in them. */
 
-import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -17,7 +16,7 @@ import { FailoverEtcdClient } from "../../../scripts/cli/migration/failoverClien
 import type { MigrationReporter } from "../../../scripts/cli/migration/migrate.ts";
 import type { NetworkLink } from "../networkLink.ts";
 import { EtcdProcesses, type Member } from "./etcdProcesses.ts";
-import { allMinors, ensureEtcdPrograms } from "./etcdPrograms.ts";
+import { allMinors, ensureEtcdVersion } from "./etcdPrograms.ts";
 import { type TlsListener, prepareTlsListener } from "./tlsFlags.ts";
 
 /** A version that can be moved in. */
@@ -33,9 +32,7 @@ async function sourcePrograms(version: SourceVersion): Promise<string> {
   if (version === oldEtcdCondaPackage.version) {
     return join(await ensureCondaPackage(oldEtcdCondaPackage, () => undefined), "bin");
   }
-  const programs = await ensureEtcdPrograms(version);
-  assert.ok(programs !== undefined);
-  return programs;
+  return ensureEtcdVersion(version);
 }
 
 /** Tests are not about the disk. */
@@ -167,7 +164,7 @@ export async function fillLikeKubernetes(
   }
 }
 
-/** All keys and leases, read without the code under test. */
+/** All keys but a move's receipt, and all leases, read without the code under test. */
 export async function dump({
   client,
 }: Pick<Side, "client">): Promise<{ keys: string[]; leases: string[] }> {
@@ -177,9 +174,11 @@ export async function dump({
     leases.map(async ({ ID }) => client.leaseClient.leaseTimeToLive({ ID })),
   );
   return {
-    keys: kvs.map(
-      ({ key, value, lease }) => `${key.toString("hex")} ${value.toString("base64")} ${lease}`,
-    ),
+    keys: kvs
+      .filter(({ key }) => key.toString() !== "etcd-cluster/moved")
+      .map(
+        ({ key, value, lease }) => `${key.toString("hex")} ${value.toString("base64")} ${lease}`,
+      ),
     leases: times.map(({ ID, grantedTTL }) => `${ID} ${grantedTTL}`).sort(),
   };
 }

@@ -46,6 +46,13 @@ export async function mergeDatabases(
     const ownKeys = [...places.keys()].filter((key) => key.startsWith(agentKeyPrefix)).sort();
     // A restore that raises revisions leaves a record without a key.
     for (const key of ["", ...ownKeys]) places.delete(key);
+    const leases = (await readBucketItems(theirs, "lease")).map(({ key, value }) => {
+      const [id = 0n, seconds = 0n] = readVarintFields(value, 1, 2);
+      // Drop the lease's remaining TTL, which etcd may have checkpointed as a third field.
+      return { key, value: encodeVarintFields(id, seconds), id: BigInt.asIntN(64, id), seconds };
+    });
+    const leaseIds = new Set([0n, ...leases.map(({ id }) => id)]);
+    const orphans: string[] = [];
     const [tally, fingerprint] = [new KeyspaceStatsCounter(), new KeyspaceFingerprint()];
     let newest = 0n;
     async function* keys(): AsyncGenerator<BboltKeyValue> {
@@ -54,16 +61,12 @@ export async function mergeDatabases(
         if (places.get(key) !== place) continue;
         const name = Buffer.from(key, "latin1");
         tally.add(name, value);
+        if (!leaseIds.has(BigInt.asIntN(64, lease))) orphans.push(name.toString());
         fingerprint.add(name, value, [BigInt.asIntN(64, lease), created, changed, version]);
         newest = parseRevisionKey(pair.key);
         yield pair;
       }
     }
-    const leases = (await readBucketItems(theirs, "lease")).map(({ key, value }) => {
-      const [id = 0n, seconds = 0n] = readVarintFields(value, 1, 2);
-      // Drop the lease's remaining TTL, which etcd may have checkpointed as a third field.
-      return { key, value: encodeVarintFields(id, seconds), id: BigInt.asIntN(64, id), seconds };
-    });
     const buckets = await readNonKeyBuckets(files.own);
     buckets.set("key", keys()).set(
       "lease",
@@ -81,8 +84,18 @@ export async function mergeDatabases(
       users: sampleNames((await readBucketItems(theirs, "authUsers")).map(({ key }) => key)),
       roles: sampleNames((await readBucketItems(theirs, "authRoles")).map(({ key }) => key)),
       ownKeys: sampleNames(ownKeys.map((key) => Buffer.from(key, "latin1"))),
+      orphans: sampleNames(orphans),
+      corruptMembers: await listCorruptMembers(theirs),
     };
   });
+}
+
+/** The keys of the bucket `alarm` are `AlarmMember` messages: a member's id, and a type. */
+async function listCorruptMembers(bolt: BboltReader): Promise<string[]> {
+  const corruptAlarmType = 2n;
+  return (await readBucketItems(bolt, "alarm"))
+    .map(({ key }) => readVarintFields(key, 1, 2))
+    .flatMap(([id = 0n, type]) => (type === corruptAlarmType ? [id.toString()] : []));
 }
 
 async function readBucketItems(bolt: BboltReader, name: string): Promise<BboltKeyValue[]> {

@@ -32,7 +32,7 @@ export function movesTests(): void {
       await etcdctl("put", "lab/moved", "out");
       await etcd.etcdctl(other, "alarm", "disarm");
       await etcd.etcdctl(other, "del", "lab/moved");
-      const back = await make("export", { TO: other.clientUrl, ARGS: "--switch" }, 120);
+      const back = await make("export", { TO: other.clientUrl, ARGS }, 120);
       assert.equal(back.code, 0, back.stderr);
       assert.equal(await etcd.etcdctl(other, "get", "lab/moved", "--print-value-only"), "out");
       assert.match((await etcdctl("put", "lab/moved", "late")).stderr, /corrupt cluster/);

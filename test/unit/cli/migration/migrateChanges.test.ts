@@ -141,8 +141,11 @@ describe("before it begins", () => {
     users: none,
     roles: none,
     ownKeys: none,
+    v2Keys: none,
+    orphans: none,
+    alarms: [],
   };
-  const running = { clusterId: "a", alarms: [], mayStop: true, isKubernetes: true, v2Keys: none };
+  const running = { clusterId: "a", mayStop: true };
   const from: MigrationSource = { ...file, running };
   const to: MigrationDestination = {
     version: "3.6.17",
@@ -150,6 +153,7 @@ describe("before it begins", () => {
     revision: 7n,
     keys: 0,
     filledFrom: undefined,
+    receipt: undefined,
     alarms: [],
     quotaBytes: 2 ** 31,
     write: "accepted",
@@ -161,18 +165,15 @@ describe("before it begins", () => {
     assert.match(formatMigrationPlan(from, to, "raised"), /corrupt cluster/);
     assert.doesNotMatch(formatMigrationPlan(file, to, "raised"), /corrupt cluster|writes/);
   });
-  it("refuses to give Kubernetes lower revisions than before, unless it is asked to", () => {
+  it("refuses to give clients lower revisions than before, unless it is asked to", () => {
     assert.match(
       listMigrationProblems(from, to, "lower").join(),
-      /from revision 5000000 to 7: raise/,
-    );
-    assert.deepEqual(
-      listMigrationProblems({ ...from, running: { ...running, isKubernetes: false } }, to, "lower"),
-      [],
+      /from revision 5000000 to 7: .* --bump-revision 1005000000`/,
     );
     for (const each of ["raised", "higher", "lowerAsAsked"] as const)
       assert.deepEqual(listMigrationProblems(from, to, each), []);
     assert.match(problem({ ...from, revision: 10n ** 15n }), /more than 15 digits/);
+    assert.match(problem({ ...file, revision: 10n ** 15n }), /start an etcd from the file/);
   });
   it("takes running etcds from 3.4 to 3.7, and older ones as files", () => {
     for (const version of ["3.4.0", "3.7.9"]) assert.equal(problem({ ...from, version }), "");
