@@ -109,7 +109,7 @@ export const databaseFileSummarySchema = z.object({
   users: nameSampleSchema,
   roles: nameSampleSchema,
   ownKeys: nameSampleSchema,
-  /** Keys whose lease is not in the file. Older agents omit it. */
+  /** Keys whose lease is not in the file, in Latin-1. Older agents omit it. */
   orphans: nameSampleSchema.optional(),
   /** The member ids of the file's CORRUPT alarms, in decimal. Older agents omit it. */
   corruptMembers: z.array(z.string().regex(/^\d{1,20}$/)).optional(),

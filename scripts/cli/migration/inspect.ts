@@ -117,7 +117,7 @@ export async function inspectMigrationSource(
     roles: roles && sampleNames(roles.roles),
     ownKeys: sampleNames(ownKeys?.map((each) => each.key) ?? []),
     v2Keys,
-    orphans: sampleNames(scan?.orphans ?? []),
+    orphans: { count: scan?.orphans.length ?? 0, some: scan?.orphans ?? [] },
     alarms: alarms ?? [],
     running: { clusterId, mayStop: mayStop ?? false },
   };

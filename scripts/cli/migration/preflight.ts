@@ -7,7 +7,7 @@ import {
 } from "../../../components/contract/api/migrationData.ts";
 import { formatByteSize } from "../terminal/table.ts";
 import type { EtcdAlarmKind } from "./readOnly.ts";
-import { formatCount, formatCountWithExamples } from "./format.ts";
+import { formatCount, formatCountWithExamples, formatKeySample } from "./format.ts";
 import { formatMigrationReceipt } from "./marker.ts";
 import { checkRevisions, type RevisionHandling } from "./revisions.ts";
 import type { V2KeyListing } from "./v2Keys.ts";
@@ -24,7 +24,7 @@ export interface MigrationSource {
   /** Keys in etcd's separate v2 store, which a migration does not copy. */
   readonly v2Keys: V2KeyListing;
   /** Keys whose lease does not exist. */
-  readonly orphans: NameSample;
+  readonly orphans: { readonly count: number; readonly some: readonly Buffer[] };
   readonly alarms: readonly EtcdAlarmKind[];
   /** Facts that only a running etcd has; undefined if the source is a file. */
   readonly running?: { readonly clusterId: string; readonly mayStop: boolean };
@@ -168,7 +168,7 @@ function listSourceDataProblems(from: MigrationSource): (string | false)[] {
     alarms.includes("CORRUPT") &&
       `the old etcd has the alarm CORRUPT, so a member's keys may be wrong: ${corruptRemedy}`,
     orphans.count > 0 &&
-      `the old etcd has ${formatCountWithExamples(orphans, "key")} whose lease does not exist: ${viaEtcd}delete each, or write it again without a lease`,
+      `the old etcd has ${formatKeySample(orphans.some, orphans.count)} whose lease does not exist: ${viaEtcd}delete each, or write it again without a lease`,
     contents?.keys === 0 &&
       `the old etcd has no keys to move: check that you have named the right one${ofV2 === undefined ? "" : `. A move leaves behind ${ofV2}`}`,
   ];

@@ -34,7 +34,7 @@ export async function inspectFileSource(
     roles,
     ownKeys,
     v2Keys: mayHaveV2Keys(version) ? await listStoredV2Keys(database, say) : sampleNames([]),
-    orphans,
+    orphans: { ...orphans, some: orphans.some.map((key) => Buffer.from(key, "latin1")) },
     alarms: (file.corruptMembers ?? []).map((id) => classifyEtcdAlarm(id, "Corrupt")),
   };
 }

@@ -61,7 +61,7 @@ export async function mergeDatabases(
         if (places.get(key) !== place) continue;
         const name = Buffer.from(key, "latin1");
         tally.add(name, value);
-        if (!leaseIds.has(BigInt.asIntN(64, lease))) orphans.push(name.toString());
+        if (!leaseIds.has(BigInt.asIntN(64, lease))) orphans.push(key);
         fingerprint.add(name, value, [BigInt.asIntN(64, lease), created, changed, version]);
         newest = parseRevisionKey(pair.key);
         yield pair;
