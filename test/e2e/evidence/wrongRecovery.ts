@@ -8,12 +8,11 @@ import { corruptionTestKey, corruptValueSilently } from "../../../lab/cli/fault/
 import { eventually, waitFor } from "../../support/poll.ts";
 import type { Cluster } from "../faults/harness/cluster.ts";
 import { etcdctl, memberNow, untilAnnounced } from "../faults/harness/machine.ts";
-import { upAfterHealing } from "../faults/harness/volumes.ts";
+import { untilAged, upAfterHealing } from "../faults/harness/volumes.ts";
 import { run } from "../lab/support.ts";
 import { putFiveKeys, readKeys, sendCompactedRead, updateKeys } from "./refusedTransaction.ts";
 
-/** A volume that is younger than five minutes counts as lost only after that long. */
-const recoverySeconds = 600;
+const recoverySeconds = 300;
 
 async function runCommand({ environment }: Cluster, ...args: string[]) {
   return run("etcd-cluster", args, { env: environment, timeoutSeconds: 900 });
@@ -59,6 +58,7 @@ export async function backsUpNoDamagedValue(
   noteTime("a backup has followed");
 
   const { generation } = await bucket.record();
+  await untilAged(cluster, ["m1", "m2", "m3"]);
   await destroyMachinesAndVolumes(await cluster.members(), cluster.region);
   await eventually(assertAllRight, recoverySeconds, 5000);
   assert.equal((await bucket.record()).generation, generation + 1);
@@ -70,6 +70,7 @@ export async function backsUpNoDamagedValue(
 export async function waitsAfterWrongReplay(cluster: Cluster, context: TestContext): Promise<void> {
   const bucket = cluster.bucketView();
   await waitFor("the first backup", 180, async () => (await bucket.backups()).at(0));
+  await untilAged(cluster, ["m1"]);
   const m1 = await memberNow(cluster, "m1");
   await putFiveKeys(m1, "/shop/");
   await sendCompactedRead(m1, "/shop/");
