@@ -234,7 +234,7 @@ async function runEtcdctlOnMember(
     process.once(name, () => {
       const hasBegun = session.hasLoggedIn(host);
       if (call.handlesSignals && !call.readsInput && hasBegun && name !== "SIGHUP") {
-        locked?.cancelStart();
+        locked?.interrupt(name);
         send(`-${constants.signals[name]}`);
         return;
       }

@@ -6,6 +6,7 @@
 
 import { spawn, type ChildProcess } from "node:child_process";
 import { once } from "node:events";
+import { constants } from "node:os";
 import { text as readText } from "node:stream/consumers";
 import { z } from "zod";
 import { readRemoteProgram } from "../terminal/installation.ts";
@@ -31,6 +32,9 @@ const graceMs = 5000;
 
 /** The time between SIGKILL and the lease's earliest end. */
 const safetyMarginMs = 2000;
+
+/** A program that still runs this long after Ctrl-C is named. */
+const interruptNoticeMs = 1000;
 
 const lockMessageSchema = z.discriminatedUnion("kind", [
   z.object({ kind: z.literal("acquired"), key: z.string(), revision: z.string() }),
@@ -71,7 +75,7 @@ export interface LockChannel {
   readonly send: (line: string) => void;
   /** Closes the connection without unlocking. */
   readonly close: (exitCode: number) => void;
-  /** Called when the program has ended by itself. */
+  /** Called when the program and its children have ended under the lock. */
   readonly onChange: () => void;
 }
 
@@ -84,7 +88,11 @@ export class LockedProgram {
   #probes: NodeJS.Timeout | undefined;
   #acquiredAt = 0;
   #heardAt = 0;
-  #isStartCancelled = false;
+  #isInterrupted = false;
+  /** The program's own exit code, known while its children may still run. */
+  #programCode: number | undefined;
+  /** Why the guard was told to end the program, or its children, before it unlocks. */
+  #endReason: string | undefined;
   #guard: ChildProcess | undefined;
   /** Settles when the guard has exited, and its outcome is printed. */
   #guarded: Promise<void> = Promise.resolve();
@@ -102,7 +110,7 @@ export class LockedProgram {
     return this.#guard === undefined ? "waiting" : "running";
   }
 
-  /** Undefined unless the program has ended by itself, under its lock. */
+  /** Undefined unless the program and its children have ended under the lock. */
   get exitCode(): number | undefined {
     return this.#exitCode;
   }
@@ -120,7 +128,7 @@ export class LockedProgram {
       };
       this.#probes = setInterval(probe, probeIntervalMs).unref();
       probe();
-    } else if (this.#isStartCancelled) {
+    } else if (this.#isInterrupted && this.#guard === undefined) {
       this.#channel.send(`${exitCodes.failed}`);
     } else if (message.kind === "held" && this.#env !== undefined) {
       const leaseLeftMs = message.sentAt + 1000 * message.seconds - performance.now();
@@ -137,9 +145,24 @@ export class LockedProgram {
     }
   }
 
-  /** Keeps the program from starting after Ctrl-C. One that runs gets Ctrl-C from the terminal. */
-  cancelStart(): void {
-    this.#isStartCancelled = this.#guard === undefined;
+  /**
+   * Keeps the program from starting, or ends it. One that runs gets Ctrl-C from the terminal, and
+   * may take its time to clean up.
+   */
+  interrupt(signal: "SIGINT" | "SIGTERM"): void {
+    this.#isInterrupted = true;
+    if (this.#guard === undefined) return;
+    if (signal === "SIGTERM" || this.#programCode !== undefined) {
+      const code = this.#programCode ?? 128 + constants.signals[signal];
+      this.#endAndUnlock(code, `this command got ${signal}`);
+      return;
+    }
+    setTimeout(() => {
+      if ((this.#programCode ?? this.#endReason ?? this.#loss) !== undefined) return;
+      printProgress(
+        `${this.#argv[0]} still runs, under its lock. Another Ctrl-C, or SIGTERM, ends it`,
+      );
+    }, interruptNoticeMs).unref();
   }
 
   /** Ends the program, if it still runs, and waits for that. Call it when the connection ends. */
@@ -153,6 +176,11 @@ export class LockedProgram {
     if (this.#exitCode !== undefined) return;
     this.#loss ??= reason;
     this.#guard?.stdin?.write("until 0\n");
+  }
+
+  #endAndUnlock(code: number, reason: string): void {
+    this.#endReason ??= reason;
+    this.#guard?.stdin?.write(`end ${code} ${reason}\n`);
   }
 
   #giveUp(reason: string, exitCode: number = exitCodes.failed): void {
@@ -186,14 +214,19 @@ export class LockedProgram {
     child.unref();
     // The guard may have been killed.
     guard.once("exit", () => child.kill("SIGKILL"));
-    child.once("exit", (code) => {
+    child.once("exit", (exitCode, signal) => {
+      const code = exitCode ?? sshFailureExitCode;
       // A signal that has ended the program may be on its way to this process too.
-      setImmediate(() => guard.stdin?.write(`done ${code ?? sshFailureExitCode}\n`));
+      setImmediate(() => {
+        this.#programCode = code;
+        if (signal !== null || this.#isInterrupted) this.#endAndUnlock(code, "it was interrupted");
+        else guard.stdin?.write(`done ${code}\n`);
+      });
     });
     child.once("error", reportStartFailure);
   }
 
-  /** The guard alone decides whether the program has ended by itself, and then prints its code. */
+  /** The guard alone decides whether all has ended under the lock, and then prints the code. */
   #startGuard(key: string): ChildProcess {
     const [name = ""] = this.#argv;
     const args = ["-e", readRemoteProgram("guard-program.cjs"), "--", name, key, `${graceMs}`];
@@ -220,7 +253,8 @@ export class LockedProgram {
   #reportEnded(hasEnded: boolean): void {
     if (this.#loss === undefined) {
       const { host } = this.#channel;
-      if (performance.now() - this.#heardAt < 1000 * (probeTimeoutSeconds - 5))
+      if (this.#endReason !== undefined && !hasEnded) this.#giveUp(this.#endReason);
+      else if (performance.now() - this.#heardAt < 1000 * (probeTimeoutSeconds - 5))
         this.#giveUp("etcd has not confirmed its lock in time");
       else {
         const cause = `${host}: the connection was lost, or this command was suspended`;

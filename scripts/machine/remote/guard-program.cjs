@@ -1,11 +1,15 @@
 // Runs on the operator's computer, beside the program of `etcdctl lock`, and ends that program and
 // its children. It is a process of its own, so that it acts even if the command is killed or
 // stopped. Input lines: `pid N`; `until TIME`, when to end the program; `done CODE`, when it has
-// ended by itself. The code is printed only if the guard has not begun to end the program.
+// ended by itself, to wait for its children; `end CODE REASON`, to end whatever still runs. The
+// code is printed, which unlocks, only if all has ended under the lock.
 const { execFileSync } = require("child_process");
 const fs = require("fs");
+const { setTimeout: sleep } = require("timers/promises");
 const [name, key, graceMs] = process.argv.slice(1);
 const doomed = new Set();
+/** The program's process id. */
+let program;
 let hasLock = () => true;
 
 function readProcessFile(pid, file) {
@@ -16,32 +20,46 @@ function readProcessFile(pid, file) {
   }
 }
 
-/** Returns rows of process id, state and parent's id. */
+const readStatFields = (pid) => readProcessFile(pid, "stat").split(") ").at(-1).split(" ");
+const readStartTime = (pid) => Number(readStatFields(pid)[19]);
+
+/** Returns rows of process id, state, parent's id, and session (outside Linux, process group). */
 function listProcesses() {
   if (process.platform === "linux") {
     const pids = fs.readdirSync("/proc").filter((entry) => /^\d+$/.test(entry));
-    return pids.map((pid) => [pid, ...readProcessFile(pid, "stat").split(") ").at(-1).split(" ")]);
+    return pids.map((pid) => {
+      const [state, parent, , session] = readStatFields(pid);
+      return [pid, state, parent, session];
+    });
   }
   try {
-    const table = execFileSync("ps", ["-A", "-o", "pid=", "-o", "state=", "-o", "ppid="]);
+    const columns = ["pid=", "state=", "ppid=", "pgid="].flatMap((column) => ["-o", column]);
+    const table = execFileSync("ps", ["-A", ...columns]);
     return `${table}`.split("\n").map((row) => row.trim().split(/\s+/));
   } catch {
     return [...doomed].filter((pid) => sendSignal(pid, 0)).map((pid) => [pid, "R"]);
   }
 }
 
+const listLiving = () => listProcesses().filter(([, state]) => state && !state.startsWith("Z"));
+
 /** The program shares the terminal's process group, so its children have to be searched for. */
-function updateDoomed() {
-  const living = listProcesses().filter(([, state]) => state && !state.startsWith("Z"));
+function followChildren(living) {
   for (const pid of doomed) if (!living.some(([each]) => each === pid)) doomed.delete(pid);
-  // A child whose parent has exited still has the lock's key in its environment.
-  for (const [pid] of living)
-    if (readProcessFile(pid, "environ").split("\0").includes(`ETCD_LOCK_KEY=${key}`))
-      doomed.add(pid);
   for (let known = 0; known < doomed.size;) {
     known = doomed.size;
     for (const [pid, , parent] of living) if (doomed.has(parent)) doomed.add(pid);
   }
+}
+
+function updateDoomed(living = listLiving()) {
+  // A child whose parent has exited still has the lock's key in its environment. So has
+  // hold-lock.py, if the member runs on this computer, but that is older than this process.
+  for (const [pid] of living) {
+    const hasKey = readProcessFile(pid, "environ").split("\0").includes(`ETCD_LOCK_KEY=${key}`);
+    if (hasKey && readStartTime(pid) >= readStartTime(process.pid)) doomed.add(pid);
+  }
+  followChildren(living);
 }
 
 function sendSignal(pid, signal) {
@@ -52,38 +70,76 @@ function sendSignal(pid, signal) {
   }
 }
 
-/** Exits with 0 if all have ended. */
-function endProgram(isCommandGone) {
+function exitAndUnlock(code) {
+  try {
+    fs.writeSync(1, code);
+  } finally {
+    // The write fails if the command was killed meanwhile.
+    process.exit(0);
+  }
+}
+
+/** Exits with 0 if all have ended, and then unlocks if there is a code. */
+function endProgram(reason, code) {
   const pause = new Int32Array(new SharedArrayBuffer(4));
   const killAt = performance.now() + Number(graceMs);
   updateDoomed();
-  if (isCommandGone && doomed.size > 0)
-    process.stderr.write(`ending ${name}, because the command that held its lock was killed\n`);
+  if (reason !== undefined && doomed.size > 0) {
+    const subject = doomed.has(program) ? name : `the children of ${name}`;
+    process.stderr.write(`ending ${subject}, because ${reason}\n`);
+  }
   for (const signal of ["SIGTERM", "SIGCONT"]) for (const pid of doomed) sendSignal(pid, signal);
   while (doomed.size > 0 && performance.now() < killAt + 2000) {
     if (performance.now() > killAt) for (const pid of doomed) sendSignal(pid, "SIGKILL");
     Atomics.wait(pause, 0, 0, 100);
     updateDoomed();
   }
+  if (doomed.size === 0 && code !== undefined) exitAndUnlock(code);
   process.exit(doomed.size === 0 ? 0 : 1);
+}
+
+/** A daemon, such as ssh's shared connection, has left the command's session and is not awaited. */
+function listAwaitedChildren() {
+  const living = listLiving();
+  updateDoomed(living);
+  const commandSession = living.find(([pid]) => pid === `${process.ppid}`)?.[3];
+  return living.flatMap(([pid, , , session]) =>
+    doomed.has(pid) && session === commandSession ? pid : [],
+  );
+}
+
+/** Plain etcdctl lets the children of a program that has ended finish their work too. */
+async function awaitChildren(code) {
+  for (let round = 0; ; round += 1) {
+    const children = listAwaitedChildren();
+    if (children.length === 0) exitAndUnlock(code);
+    if (round === 4) {
+      const notice = `${name} has ended, and the lock is held until its children have too`;
+      process.stderr.write(`${notice}: ${children.join(", ")}. Ctrl-C ends them\n`);
+    }
+    await sleep(250);
+  }
 }
 
 process.stderr.on("error", () => undefined);
 process.on("SIGTERM", () => undefined);
 require("readline")
   .createInterface({ input: process.stdin })
-  .on("close", () => endProgram(true))
+  .on("close", () => endProgram("the command that held its lock was killed"))
   .on("line", (line) => {
-    const [word, value] = line.split(" ");
-    if (word === "done") {
-      fs.writeSync(1, value);
-      process.exit(0);
+    const [word, value, ...reason] = line.split(" ");
+    if (word === "done") void awaitChildren(value);
+    if (word === "end") endProgram(reason.join(" "), value);
+    if (word === "pid") {
+      program = value;
+      doomed.add(program);
     }
-    if (word === "pid") doomed.add(value);
     if (word !== "until") return;
     // The monotonic clock stands still while the computer sleeps, and the other may be set back.
     const monotonicEnd = performance.now() + Number(value) - Date.now();
     hasLock = () => Date.now() < Number(value) && performance.now() < monotonicEnd;
-    if (!hasLock()) endProgram(false);
+    if (!hasLock()) endProgram();
   });
-setInterval(() => hasLock() || endProgram(false), 100);
+setInterval(() => hasLock() || endProgram(), 100);
+// A child without the lock's key in its environment can be found only while its parent lives.
+setInterval(() => followChildren(listLiving()), 500);

@@ -3,7 +3,7 @@
 # the lock is sure to last, and exits with the local program's code, which makes etcdctl unlock.
 # Argument: the seconds without a probe after which the connection counts as dead.
 import base64, json, os, select, signal, subprocess, sys, time
-etcdctl, key = os.getppid(), os.environ["ETCD_LOCK_KEY"]
+etcdctl, key = os.getppid(), os.environ.pop("ETCD_LOCK_KEY")
 words = open("/proc/%d/cmdline" % etcdctl).read().split("\0")
 client = [words[0], *(w for w in words[1:words.index("--")] if w.startswith("-") and not w.startswith("--ttl="))]
 os.environ.pop("ETCDCTL_WRITE_OUT", None)

@@ -42,10 +42,21 @@ async function startJob(name: string) {
   const pids = readFileSync(file, "utf8").trim().split(" ");
   const countRunning = () => pids.filter((pid) => readProcessFile(pid, "cmdline") !== "").length;
   assert.equal(countRunning(), 3);
-  return { ...run, countRunning, key: await readKey(name) };
+  return { ...run, pids, countRunning, key: await readKey(name) };
 }
 
 type Job = Awaited<ReturnType<typeof startJob>>;
+
+const readPid = (file: string): string => readFileSync(join(cluster.folder, file), "utf8").trim();
+
+/** Queues for a lock with a program that prints how many of these processes run. */
+async function queueCounter(name: string, pids: readonly string[]) {
+  const files = pids.map((pid) => `/proc/${pid}/cmdline`).join(" ");
+  const script = `grep -ls . ${files} | wc -l`;
+  const run = await cluster.start(["lock", name, "--", "sh", "-c", script]);
+  await until("it waits", async () => (await readKey(name)).split(/\s+/).length === 2, 30);
+  return run;
+}
 
 const findEtcdctl = (name: string): string | undefined =>
   readdirSync("/proc").find((pid) => {
@@ -110,7 +121,40 @@ const faults: [string, (job: Job) => unknown, number | undefined, string, boolea
     "ending ./job, because the command that held its lock was killed",
     true,
   ],
+  [
+    "interruptedTwice",
+    async ({ child, waitForText }) => {
+      child.kill("SIGINT");
+      await waitForText("./job still runs");
+      child.kill("SIGINT");
+    },
+    130,
+    "ending ./job, because the command that held its lock was killed",
+    true,
+  ],
   ["hungUp", ({ child }) => child.kill("SIGHUP"), 129, `${ended} the terminal has closed`, true],
+];
+
+/** The lock's name, the signal, the exit code, and the message. */
+const interruptions: [string, (job: Job) => unknown, number, string][] = [
+  [
+    "groupInterrupted",
+    ({ child }) => process.kill(-Number(child.pid), "SIGINT"),
+    255,
+    "ending the children of ./job, because it was interrupted",
+  ],
+  [
+    "programKilled",
+    ({ pids }) => process.kill(Number(pids[0]), "SIGKILL"),
+    255,
+    "ending the children of ./job, because it was interrupted",
+  ],
+  [
+    "terminated",
+    ({ child }) => process.kill(Number(child.pid), "SIGTERM"),
+    143,
+    "ending ./job, because this command got SIGTERM",
+  ],
 ];
 
 describe("the program of lock", { concurrency: 3 }, () => {
@@ -126,6 +170,58 @@ describe("the program of lock", { concurrency: 3 }, () => {
       assert.equal(await readKey(name), keepsKey ? job.key : "");
     });
   }
+
+  for (const [name, interrupt, code, message] of interruptions) {
+    it(`is ended with its children before the next holder begins: ${name}`, async () => {
+      const job = await startJob(name);
+      const next = await queueCounter(name, job.pids);
+      await interrupt(job);
+      const { exitCode, stderr } = await job.child;
+      assert.deepEqual([exitCode, stderr.split("\n")[1]], [code, message], stderr);
+      assert.notEqual(await readKey(name), job.key);
+      assert.equal((await next.child).stdout, "0");
+    });
+  }
+
+  it("keeps the lock until its children have ended, but not for a daemon", async (t) => {
+    const script = `exec >/dev/null 2>&1
+      setsid sleep 300 & echo $! > daemon.pid
+      until [ -e finish ]; do sleep 0.1; done & echo $! > worker.pid
+      exit 7`;
+    const { child, waitForText } = await cluster.start(["lock", "left", "--", "sh", "-c", script]);
+    await waitForText("sh has ended");
+    const [daemon, worker] = [readPid("daemon.pid"), readPid("worker.pid")];
+    t.after(() => process.kill(Number(daemon)));
+    const next = await queueCounter("left", [worker]);
+    cluster.write("finish", "");
+    const { exitCode, stderr } = await child;
+    assert.equal(exitCode, 7);
+    assert.match(stderr, /^sh has ended, and the lock is held until its children have too: \d+/);
+    assert.equal((await next.child).stdout, "0");
+    assert.equal(readProcessFile(daemon, "cmdline"), "sleep\x00300\x00");
+  });
+
+  it("has its remaining children ended by Ctrl-C, and keeps its exit code", async () => {
+    const script = "sleep 300 >/dev/null 2>&1 & echo $! > rest.pid; exit 7";
+    const { child, waitForText } = await cluster.start(["lock", "rest", "--", "sh", "-c", script]);
+    await waitForText("sh has ended");
+    process.kill(-Number(child.pid), "SIGINT");
+    const { exitCode } = await child;
+    const rest = readProcessFile(readPid("rest.pid"), "cmdline");
+    assert.deepEqual([exitCode, rest, await readKey("rest")], [7, "", ""]);
+  });
+
+  it("may clean up after Ctrl-C, under its lock, and its children are ended then", async () => {
+    const script = `trap 'until [ -e clean ]; do sleep 0.1; done; exit 4' INT
+      sleep 300 >/dev/null 2>&1 & echo $! > slow.pid; echo runs; wait`;
+    const { child, waitForText } = await cluster.start(["lock", "slow", "--", "sh", "-c", script]);
+    await waitForText("runs");
+    const next = await queueCounter("slow", [readPid("slow.pid")]);
+    process.kill(-Number(child.pid), "SIGINT");
+    await waitForText("sh still runs, under its lock. Another Ctrl-C, or SIGTERM, ends it");
+    cluster.write("clean", "");
+    assert.deepEqual([(await child).exitCode, (await next.child).stdout], [4, "0"]);
+  });
 
   it("unlocks at once when it ends, with its own exit code", async () => {
     for (const code of [0, 255]) {
