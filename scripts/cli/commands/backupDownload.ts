@@ -2,7 +2,7 @@
 
 import { createHash } from "node:crypto";
 import { createReadStream, createWriteStream, existsSync } from "node:fs";
-import { rename, rm } from "node:fs/promises";
+import { rename } from "node:fs/promises";
 import { pipeline } from "node:stream/promises";
 import { GetObjectCommand, type S3Client } from "@aws-sdk/client-s3";
 import {
@@ -16,6 +16,7 @@ import { createBucketClient } from "../aws/bucketClient.ts";
 import { requireBackupBucket, readStackOutputs } from "../stack/outputs.ts";
 import { UsageError } from "../terminal/errors.ts";
 import { exitCodes, printResult, printJson, printProgress } from "../terminal/output.ts";
+import { withPartialFile } from "../terminal/partialFile.ts";
 import { progressReporter } from "../terminal/progress.ts";
 import { copyObjectParts } from "../../../components/contract/util/objectParts.ts";
 import { nameUnreadableObject } from "../../../components/contract/util/unreadableObject.ts";
@@ -26,6 +27,10 @@ export interface BackupDownloadOptions {
   readonly json?: boolean | undefined;
 }
 
+function assertFileIsNew(file: string): void {
+  if (existsSync(file)) throw new UsageError(`${file} exists: name a new file with --output`);
+}
+
 /** Saves a backup in a file that only this user can read. The file appears once it is verified. */
 export async function saveVerifiedBackup(
   client: S3Client,
@@ -34,10 +39,8 @@ export async function saveVerifiedBackup(
   file: string,
   onPart?: (bytes: number) => void,
 ): Promise<void> {
-  if (existsSync(file)) throw new UsageError(`${file} exists: name a new file with --output`);
-  const partial = `${file}.partial`;
-  await rm(partial, { force: true });
-  try {
+  assertFileIsNew(file);
+  await withPartialFile(file, async (partial) => {
     await pipeline(
       copyObjectParts((range) =>
         client
@@ -50,7 +53,7 @@ export async function saveVerifiedBackup(
           yield part;
         }
       },
-      createWriteStream(partial, { flags: "wx", mode: 0o600, flush: true }),
+      createWriteStream(partial, { flags: "r+", flush: true }),
     );
     const hash = createHash("sha256");
     await pipeline(createReadStream(partial), hash);
@@ -59,10 +62,10 @@ export async function saveVerifiedBackup(
         `${key} is damaged: its hash is wrong. \`etcd-cluster backup list\` shows the others`,
       );
     }
+    // Another download may have taken the name meanwhile.
+    assertFileIsNew(file);
     await rename(partial, file);
-  } finally {
-    await rm(partial, { force: true });
-  }
+  });
 }
 
 /** Downloads the newest backup if no S3 key is given. */

@@ -1,7 +1,7 @@
 /** `etcdctl`: runs etcdctl on a member, forwarding local input, signals, files and programs. */
 
 import { X509Certificate } from "node:crypto";
-import { existsSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, readFileSync, renameSync } from "node:fs";
 import { constants } from "node:os";
 import { PassThrough } from "node:stream";
 import { execa } from "execa";
@@ -25,6 +25,7 @@ import {
   LockedProgram,
   warnIfLockTtlIsRaised,
 } from "../remote/lockedProgram.ts";
+import { verifySavedSnapshot } from "../remote/savedSnapshot.ts";
 import { SshSession, sshFailureExitCode } from "../remote/sshSession.ts";
 import { requireMember, findClientTls, type ClusterStackOutputs } from "../stack/outputs.ts";
 import { addStackFlagsToCommands } from "../stack/suggestedCommands.ts";
@@ -32,6 +33,7 @@ import { decodeText } from "../terminal/decodeText.ts";
 import { describeInterruption, setInterruptionReport } from "../terminal/interruption.ts";
 import { UsageError } from "../terminal/errors.ts";
 import { printResult, printProgress } from "../terminal/output.ts";
+import { withPartialFile } from "../terminal/partialFile.ts";
 import { parseUnsanitizedJson, escapeControlCharacters } from "../terminal/untrustedText.ts";
 import { encodeRemoteCommand } from "../../../components/contract/api/agentWire.ts";
 import { readRemoteProgram } from "../terminal/installation.ts";
@@ -152,12 +154,15 @@ const forwardedEnvPattern = /^ETCDCTL_(WRITE_OUT|HEX|DEBUG|\w+_TIME(OUT)?|MAX_\w
 
 /**
  * Runs etcdctl on one member. Returns its exit code, or undefined if the member was not reached.
+ *
+ * @param file receives the download of `snapshot save`
  */
 async function runEtcdctlOnMember(
   session: SshSession,
   stack: ClusterStackOutputs,
   host: string,
   call: EtcdctlInvocation,
+  file?: string,
 ): Promise<number | undefined> {
   const { snapshotFile, program } = call;
   const members = snapshotFile === undefined ? stack.members : [requireMember(stack, host)];
@@ -244,8 +249,6 @@ async function runEtcdctlOnMember(
       if (hasBegun && !isRoutine) printProgress(describeInterruption("interrupted"));
     });
   }
-  const file = snapshotFile === undefined ? undefined : `${snapshotFile}.part`;
-  if (file !== undefined) writeFileSync(file, "", { mode: 0o600 });
   const argv = file === undefined ? command : buildSnapshotCommand(command, host);
   const remote = encodeRemoteCommand(argv, { root: true });
   const output = file === undefined ? (process.stdout.isTTY ? "printable" : "raw") : { file };
@@ -270,16 +273,17 @@ async function runEtcdctlOnMember(
   const code = await session.interactive(host, remote, output, variables, control);
   clearInterval(heartbeat);
   await locked?.end(`the connection to ${host} was lost`);
-  setInterruptionReport(undefined);
-  if (file !== undefined && snapshotFile !== undefined) {
-    if (code === 0) {
-      renameSync(file, snapshotFile);
-      printProgress(`snapshot of ${host} saved at ${snapshotFile}`);
-      printResult(
-        escapeControlCharacters([`Snapshot saved at ${snapshotFile}`, ...messages].join("\n")),
-      );
-    } else rmSync(file);
+  const isDownloaded = file !== undefined && snapshotFile !== undefined && code === 0;
+  if (isDownloaded) await verifySavedSnapshot(file, snapshotFile);
+  // Ctrl-C during the check has reported that nothing was saved.
+  if (isDownloaded && !cancel.signal.aborted) {
+    renameSync(file, snapshotFile);
+    printProgress(`snapshot of ${host} saved at ${snapshotFile}`);
+    printResult(
+      escapeControlCharacters([`Snapshot saved at ${snapshotFile}`, ...messages].join("\n")),
+    );
   }
+  setInterruptionReport(undefined);
   if (cancel.signal.aborted) return Number(cancel.signal.reason);
   if (code === 0 && locked?.exitCode !== undefined) return locked.exitCode;
   return code === sshFailureExitCode && !session.hasLoggedIn(host) ? undefined : code;
@@ -308,7 +312,9 @@ export async function runEtcdctlCommand(
       ? stack.members.map(({ name }) => name)
       : [requireMember(stack, member).name];
   for (const host of candidates) {
-    const code = await runEtcdctlOnMember(session, stack, host, call);
+    const run = async (file?: string) => runEtcdctlOnMember(session, stack, host, call, file);
+    const { snapshotFile } = call;
+    const code = await (snapshotFile === undefined ? run() : withPartialFile(snapshotFile, run));
     if (code === 0 && call.enablesAuth && stack.hasAccessControl !== true) {
       printProgress(
         "warning: the leader's agent turns authentication off again within about a minute, unless accessControl.enabled is true: set it in the program, and run `pulumi up`",

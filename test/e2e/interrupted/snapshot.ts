@@ -22,8 +22,10 @@ function saveSnapshot(computer: Computer, member: string): Computer {
 /** Returns a computer that has received the first megabyte of a member's snapshot. */
 async function startDownload(scene: Scene, member: string): Promise<Computer> {
   const computer = await scene.startComputer({ shape: { rttMs: 80, downMbit: 5 } });
-  const part = join(computer.home, "snapshot.db.part");
-  const isUnderWay = (): boolean => (statSync(part, { throwIfNoEntry: false })?.size ?? 0) > 1e6;
+  const isUnderWay = (): boolean =>
+    globSync("snapshot.db.*.part", { cwd: computer.home }).some(
+      (part) => statSync(join(computer.home, part)).size > 1e6,
+    );
   await saveSnapshot(computer, member).runUntil("the download is under way", isUnderWay);
   return computer;
 }

@@ -1,10 +1,11 @@
 /** `etcdctl -- defrag` and `snapshot save` share the agents' locks, and outlast no connection. */
 
 import assert from "node:assert/strict";
-import { existsSync, readFileSync, rmSync } from "node:fs";
+import { existsSync, globSync, readFileSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { after, afterEach, beforeEach, describe, it } from "node:test";
 import { withNamedLock } from "../../../scripts/agent/adapters/os/namedLock.ts";
+import { verifySnapshotHash } from "../../../scripts/agent/adapters/datadir/snapshotFile.ts";
 import type { Member } from "../../support/etcd/etcdProcesses.ts";
 import { startSshCluster } from "../../support/etcd/sshCluster.ts";
 import { until } from "../../support/poll.ts";
@@ -87,15 +88,55 @@ describe("snapshot save", () => {
   const takeBackupLock = <T>(action: () => Promise<T>) =>
     withNamedLock(cluster.backupLock, "m1", 20, action);
 
-  async function startStalledDownload(file: string) {
+  const listFiles = (file: string): string[] => globSync(`${file}*`, { cwd: cluster.folder });
+
+  async function startSlowDownload(file: string, downMbit = 1) {
     for (let key = 0; key < 8; key += 1)
       await cluster.processes.put(cluster.members[0] as Member, `big${key}`, "x".repeat(1e6));
-    const run = await cluster.start(["snapshot", "save", file], { downMbit: 1 });
-    const part = inFolder(`${file}.part`);
-    await until("the download runs", () => existsSync(part) && readFileSync(part).length > 0, 30);
+    const run = await cluster.start(["snapshot", "save", file], { downMbit });
+    const hasBytes = (name: string): boolean => statSync(inFolder(name)).size > 0;
+    await until("the download runs", () => listFiles(file).some(hasBytes), 30);
+    return run;
+  }
+
+  async function startStalledDownload(file: string) {
+    const run = await startSlowDownload(file);
     run.link.forgetConnections();
     return run;
   }
+
+  it("saves a whole file while another run to the same name fails", async () => {
+    const first = await startSlowDownload("twice.db", 16);
+    first.child.kill("SIGSTOP");
+    const second = await cluster.start(["snapshot", "save", "--no-such-flag", "twice.db"]);
+    assert.equal((await second.child).exitCode, 1);
+    first.child.kill("SIGCONT");
+    assert.deepEqual([(await first.child).exitCode, listFiles("twice.db")], [0, ["twice.db"]]);
+    await verifySnapshotHash(inFolder("twice.db"));
+    assert.equal(statSync(inFolder("twice.db")).mode & 0o777, 0o600);
+  });
+
+  it("keeps the earlier file if the hash is wrong", async (t) => {
+    const wrapper = readFileSync(inFolder("etcdctl"), "utf8");
+    t.after(() => cluster.write("etcdctl", wrapper));
+    const damage =
+      'for file; do :; done; printf x | dd of="$file" bs=1 seek=9 conv=notrunc status=none';
+    cluster.write("etcdctl", `${wrapper.replace("\nexec ", "\n")}${damage}\n`);
+    cluster.write("bad.db", "earlier");
+    const { child } = await cluster.start(["snapshot", "save", "bad.db"]);
+    const { exitCode, stdout, stderr } = await child;
+    assert.deepEqual(
+      [exitCode, stdout, listFiles("bad.db"), readFileSync(inFolder("bad.db"), "latin1")],
+      [1, "", ["bad.db"], "earlier"],
+    );
+    assert.match(stderr, /does not match the hash at its end, so bad\.db was not written/);
+  });
+
+  it("leaves no file after Ctrl-C", async () => {
+    const { child } = await startSlowDownload("stopped.db");
+    child.kill("SIGINT");
+    assert.deepEqual([(await child).exitCode, listFiles("stopped.db")], [130, []]);
+  });
 
   it("says what it waits for", async () => {
     const { child } = await takeBackupLock(async () => {
