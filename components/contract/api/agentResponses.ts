@@ -220,6 +220,8 @@ export const surveyResponseSchema = z.object({
   /** Whether etcd keeps crashing here, or a recovery has failed to replay this member's log. */
   isCrashing: z.boolean().optional(),
   etcdVersion: shellSafeWordSchema.optional(),
+  /** Whether this member's etcd answers, and has the alarm of `migrate out`. */
+  isMovedOut: z.boolean().optional(),
 });
 
 /**
@@ -232,6 +234,8 @@ export const prepareResponseSchema = z.object({
     .optional(),
   /** Says how the source differs from what the cluster had, if it is known to. */
   replayMismatch: z.string().optional(),
+  /** Whether the source has the alarm of `migrate out`; absent if that was not examined. */
+  isReadOnly: z.boolean().optional(),
 });
 
 /** The `cut-log` response. It is empty if etcd can apply the member's whole log. */

@@ -5,6 +5,7 @@
 
 import { bucketKeys } from "../../../components/contract/names/storage.ts";
 import { readDatabase } from "../adapters/datadir/database.ts";
+import { removeMoveAlarm } from "../adapters/datadir/moveAlarm.ts";
 import { loadApprovedState, loadMachineIdentity } from "../adapters/machine/desiredState.ts";
 import { getQuotaBytes } from "../adapters/machine/etcdEnvironment.ts";
 import { buildCopyMetadata } from "../backup/store.ts";
@@ -34,7 +35,8 @@ export async function importAsBackup(clusterUid: string, only?: string): Promise
   const { bucket, member } = machine;
   const theirs = bucket.within(bucketKeys.imported(clusterUid));
   const convert = async (workDir: ReplayWorkDir): Promise<ImportAnswer> => {
-    const { file, sha256 } = await buildImportedSnapshot(bucket, clusterUid, workDir, only);
+    const snapshot = await buildImportedSnapshot(bucket, clusterUid, workDir, only);
+    const { file, sha256 } = await removeMoveAlarm(snapshot, workDir.log);
     const backup = describeSnapshotAsBackup(
       member,
       { generation: 1 },

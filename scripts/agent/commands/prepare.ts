@@ -9,6 +9,7 @@ import { NonRetryableError } from "../../../components/contract/util/retry.ts";
 import { bucketKeys } from "../../../components/contract/names/storage.ts";
 import { requireClusterRecord } from "../adapters/aws/recordStore.ts";
 import { readDatabase } from "../adapters/datadir/database.ts";
+import { hasMoveAlarm, removeMoveAlarm } from "../adapters/datadir/moveAlarm.ts";
 import {
   loadApprovedState,
   loadMachineIdentity,
@@ -47,6 +48,7 @@ export type PrepareRestoreRequest = { readonly again: boolean } & (
 export interface PrepareRestoreAnswer {
   readonly source?: Pick<VerifiedSource, "key" | "sha256">;
   readonly replayMismatch?: string;
+  readonly isReadOnly?: boolean;
 }
 
 const verifiedSourceSchema = storedSourceSchema.extend({
@@ -83,13 +85,15 @@ export async function prepareRestoreSource(
           getQuotaBytes(config),
         );
   if (source === undefined) return {};
+  // Preparing a source stages its file on this machine.
+  const isReadOnly = await hasMoveAlarm(paths.staged);
   const { bytes } = await bucket.head(source.key);
   if (bytes > getQuotaBytes(config)) {
     throw new NonRetryableError(
       `the copy has ${bytes} bytes, more than the quota of ${getQuotaBytes(config)}, so etcd would accept no writes: raise backendQuotaGiB first`,
     );
   }
-  return savePreparedSource(source);
+  return { ...(await savePreparedSource(source)), isReadOnly };
 }
 
 /**
@@ -169,7 +173,7 @@ async function prepareImportedSource(
   );
   const { term, consistentIndex } = await readDatabase(snapshot.file);
   const rank = { generation: 1, term: Number(term), index: Number(consistentIndex) };
-  return isWanted(rank)
-    ? uploadAndVerifySource({ machine }, snapshot, rank, workDir.folder)
-    : undefined;
+  if (!isWanted(rank)) return undefined;
+  const writable = await removeMoveAlarm(snapshot, workDir.log);
+  return uploadAndVerifySource({ machine }, writable, rank, workDir.folder);
 }

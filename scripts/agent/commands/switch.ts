@@ -8,11 +8,12 @@ import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
 
 import type { AgentResponse } from "../../../components/contract/api/agentApi.ts";
+import { isMoveAlarm } from "../../../components/contract/api/moveAlarm.ts";
 import { NonRetryableError } from "../../../components/contract/util/retry.ts";
 import { requireClusterRecord, writeClusterRecord } from "../adapters/aws/recordStore.ts";
 import { readAttestations } from "../adapters/aws/reportStore.ts";
 import { hasClientWritesAfter } from "../adapters/datadir/wal/clientWrites.ts";
-import { readAgentTls } from "../adapters/etcd/client.ts";
+import { readAgentTls, withEtcdClient } from "../adapters/etcd/client.ts";
 import { readAgentState } from "../adapters/machine/agentState.ts";
 import { loadCachedApprovedState, loadMachineIdentity } from "../adapters/machine/desiredState.ts";
 import { getQuotaBytes } from "../adapters/machine/etcdEnvironment.ts";
@@ -48,11 +49,12 @@ export async function surveyCluster(): Promise<AgentResponse<"survey">> {
   const { record } = await requireClusterRecord(bucket);
   const { generation, roster, phase, formed, source } = record;
   const addresses = roster.map(({ address }) => address);
-  const [lists, answers, volume, agent] = await Promise.all([
+  const [lists, answers, volume, agent, status] = await Promise.all([
     queryPeerMemberLists(addresses, await readAgentTls()),
     Promise.all(addresses.map(async (address) => isAnyEtcdListening([address]))),
     readVolumeIdInUse(),
     readAgentState(),
+    config && withEtcdClient(config.address, 2000, (etcd) => etcd.status()).catch(() => undefined),
   ]);
   const names = roster.map(({ name }) => name);
   const canAttest =
@@ -78,6 +80,7 @@ export async function surveyCluster(): Promise<AgentResponse<"survey">> {
     log: await log?.catch(() => undefined),
     isCrashing: findCrashLoop(await readCrashHistory()) !== undefined || agent?.wait === "survivor",
     etcdVersion: config?.artifacts.etcd.version,
+    isMovedOut: status?.errors.some(isMoveAlarm) ?? false,
   };
 }
 

@@ -9,7 +9,8 @@ import {
   progressLinePrefix,
   type AgentResponse,
 } from "../../../components/contract/api/agentApi.ts";
-import { withRetries } from "../../../components/contract/util/retry.ts";
+import { moveAlarmMemberId } from "../../../components/contract/api/moveAlarm.ts";
+import { NonRetryableError, withRetries } from "../../../components/contract/util/retry.ts";
 import { readClusterRecord } from "../adapters/aws/recordStore.ts";
 import {
   queryAuthStatus,
@@ -79,6 +80,12 @@ async function runHealthChecks(
   }
   const members = await runCheck(member, "cannot read the member list", () => own.members());
   const alarms = await runCheck(member, "cannot read the alarms", () => own.alarms());
+  if (alarms.some(({ memberId }) => memberId === moveAlarmMemberId)) {
+    // No agent disarms this alarm, so waiting would not help.
+    throw new NonRetryableError(
+      `${member}: \`migrate out\` has made this cluster read-only. To let clients write here again: \`etcd-cluster etcdctl -- alarm disarm\``,
+    );
+  }
   await runCheck(member, "a linearizable read fails", () => own.linearizableRead());
   await runCheck(member, "a write fails", () =>
     own.writeProbe(`etcd-cluster/probe/${member}`, randomUUID()),

@@ -34,6 +34,8 @@ export interface ClusterRestorePlan {
   readonly fenced: readonly string[];
   /** The ids of etcd's members that the stack lacks. No agent stops them. */
   readonly unexpected?: readonly string[];
+  /** Whether `migrate out` is known to have made the cluster read-only. */
+  readonly isMovedOut?: boolean;
   /** Why the restore is blocked: a member's agent does not answer, but its etcd is running. */
   readonly obstacles: readonly string[];
 }
@@ -83,6 +85,7 @@ export function planClusterRestore(
     proposed: unfenced.flatMap(({ name }) => (seenBy(name) === undefined ? [name] : [])),
     fenced: areNeeded ? [] : fenced,
     unexpected: [...new Set(answers.flatMap(({ unexpected = [] }) => unexpected))],
+    isMovedOut: answers.some(({ isMovedOut }) => isMovedOut === true),
     obstacles: unfenced.flatMap((member) => {
       const { name } = member;
       const peer = seenBy(name);

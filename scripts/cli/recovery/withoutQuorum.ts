@@ -17,6 +17,7 @@ import { setInterruptionReport } from "../terminal/interruption.ts";
 import { printProgress } from "../terminal/output.ts";
 import { formatTable } from "../terminal/table.ts";
 import { describeRepeat } from "./interruptedRestore.ts";
+import { listMoveWarnings } from "./moveWarning.ts";
 import { RestoreNotes } from "./restoreNotes.ts";
 import { describeRestorePoint, parseRestorePointOptions } from "./restorePoint.ts";
 import { openCluster } from "../remote/openCluster.ts";
@@ -111,6 +112,7 @@ export async function restoreWithoutQuorum(
   const common = { ...source, fenced };
   const before = await callAgent(session, host, "restore", common, 60);
   process.stdout.write(`${formatRollCallReport(before)}\n\n${restartCachingClientsAdvice}\n`);
+  for (const line of listMoveWarnings({ hasQuorum: false }, {})) process.stdout.write(`${line}\n`);
   if (confirm === undefined) {
     process.stdout.write(`\nnothing was changed; to restore: --confirm ${before.cluster}\n`);
     return undefined;
