@@ -34,7 +34,7 @@ function listProcesses() {
   }
   try {
     const columns = ["pid=", "state=", "ppid=", "pgid="].flatMap((column) => ["-o", column]);
-    const table = execFileSync("ps", ["-A", ...columns]);
+    const table = execFileSync("ps", ["-A", ...columns], { stdio: "pipe" });
     return `${table}`.split("\n").map((row) => row.trim().split(/\s+/));
   } catch {
     return [...doomed].filter((pid) => sendSignal(pid, 0)).map((pid) => [pid, "R"]);
