@@ -2,7 +2,25 @@
 
 import * as pulumi from "@pulumi/pulumi";
 
-import { formatProblems, type SettingProblem } from "../contract/util/problems.ts";
+import { formatProblem, formatProblems, type SettingProblem } from "../contract/util/problems.ts";
+
+const settingsWithSource = new Set<string>();
+
+/**
+ * Notes that resources depend on the source of this setting. To replace a source, the engine may
+ * delete them before any check has seen the new value, so no refusal can say that nothing changed.
+ */
+export function noteSettingWithSource(path: string): void {
+  settingsWithSource.add(path);
+}
+
+/** Formats the problems, and says what the run has changed. */
+export function formatRefusal(problems: readonly SettingProblem[]): string {
+  if (settingsWithSource.size === 0) return formatProblems(problems);
+  const paths = [...settingsWithSource].join(" or ");
+  const outcome = `the component has changed nothing. But if this run has replaced the source of ${paths}, Pulumi may have deleted what depends on it, which is missing until a \`pulumi up\` succeeds`;
+  return formatProblems(problems, formatProblem, outcome);
+}
 
 /**
  * Aborts the program if there are problems. For problems that are only found asynchronously, after
@@ -10,7 +28,7 @@ import { formatProblems, type SettingProblem } from "../contract/util/problems.t
  */
 export function abortOnProblems(problems: readonly SettingProblem[]): void {
   if (problems.length > 0) {
-    abortProgram(formatProblems(problems));
+    abortProgram(formatRefusal(problems));
   }
 }
 

@@ -3,11 +3,11 @@
 import * as pulumi from "@pulumi/pulumi";
 
 import { errorMessage } from "../contract/util/errorMessage.ts";
-import { formatProblem, formatProblems, type SettingProblem } from "../contract/util/problems.ts";
+import { formatProblem, type SettingProblem } from "../contract/util/problems.ts";
 import * as aws from "../engine/aws.ts";
 import { awaitOrReportDeadlock } from "../engine/deadlock.ts";
 import { applyEvenIfUnknown, resolveIfKnown } from "../engine/knownValues.ts";
-import { abortOnProblems, abortProgram } from "../engine/refusal.ts";
+import { abortOnProblems, abortProgram, formatRefusal } from "../engine/refusal.ts";
 import { isMocked } from "../engine/runtime.ts";
 import type { ExistingNetworkArgs } from "../etcdClusterArgs.ts";
 import type { ExistingNetworkInputs } from "../etcdClusterInputs.ts";
@@ -133,7 +133,7 @@ async function readList(
   return awaitOrReportDeadlock(sources, () => {
     const rule = "this output never resolves. Most likely it depends on this component";
     const remedy = "take the subnets from a resource that does not depend on the component";
-    return abortProgram(formatProblems([{ path, rule, remedy }]));
+    return abortProgram(formatRefusal([{ path, rule, remedy }]));
   });
 }
 

@@ -10,11 +10,16 @@
 
 import * as pulumi from "@pulumi/pulumi";
 
-import { formatProblems, type SettingProblem } from "../contract/util/problems.ts";
+import type { SettingProblem } from "../contract/util/problems.ts";
 import { awaitOrReportDeadlock } from "../engine/deadlock.ts";
 import { applyEvenIfUnknown, resolveIfKnown } from "../engine/knownValues.ts";
 import { addLateChildren } from "../engine/lateResource.ts";
-import { abortOnProblems, abortProgram } from "../engine/refusal.ts";
+import {
+  abortOnProblems,
+  abortProgram,
+  formatRefusal,
+  noteSettingWithSource,
+} from "../engine/refusal.ts";
 import { isMocked } from "../engine/runtime.ts";
 import { getValueAtPath } from "../plan/settings/entry.ts";
 import type { FlatSettings } from "../plan/settings/flatten.ts";
@@ -35,6 +40,17 @@ import type { ResolvedClusterOptions } from "../plan/settings/options.ts";
 import { isUnresolvedValue, splitListText } from "../plan/settings/schemas.ts";
 
 export type ProblemReporter = (problems: readonly SettingProblem[]) => void;
+
+/** The settings whose resources depend on their source. */
+const idPaths = [
+  "backup.copyTo.bucketArn",
+  "backup.copyTo.kmsKeyArn",
+  "hostedZone",
+  "machines.policyArns",
+  "permissionsBoundary",
+] as const satisfies readonly LatePath[];
+
+type IdPath = (typeof idPaths)[number];
 
 /** The settings once the outputs have resolved. Only a preview leaves any of them unknown. */
 interface SettledSettings {
@@ -81,6 +97,9 @@ export class LateSettings {
   constructor(early: SettledSettings, validate: LateValidator) {
     this.early = early;
     this.paths = early.settings.map(({ path }) => path);
+    // A preview deletes nothing.
+    if (!pulumi.runtime.isDryRun() && !isMocked())
+      for (const path of idPaths) if (this.paths.includes(path)) noteSettingWithSource(path);
     this.settled =
       this.paths.length === 0
         ? Promise.resolve(early)
@@ -129,13 +148,13 @@ export class LateSettings {
   }
 
   /** Reads an id or ARN that is set. It depends on its source, which is then deleted later. */
-  readId(path: LatePath): pulumi.Input<string> {
+  readId(path: IdPath): pulumi.Input<string> {
     const source = this.early.settings.find((each) => each.path === path)?.parts ?? [];
     return addDependencies(this.readText(path), source);
   }
 
   /** Like `readId`, for an entry of a list that `construct` has passed on. */
-  readListedId(path: LatePath, entry: string): pulumi.Input<string> {
+  readListedId(path: IdPath, entry: string): pulumi.Input<string> {
     const given = this.early.settings.find((each) => each.path === path);
     if (given === undefined) return entry;
     return this.settled.then(({ settings }) => {
@@ -219,7 +238,7 @@ async function resolveSetting(
     return known === undefined || (known[0] === undefined && isMocked()) ? part : known[0];
   };
   const parts = await awaitOrReportDeadlock(Promise.all(given.parts.map(resolvePart)), () =>
-    abortProgram(formatProblems([{ path, ...deadlockProblem }])),
+    abortProgram(formatRefusal([{ path, ...deadlockProblem }])),
   );
   const setting = { ...given, parts };
   const isSecret = await pulumi.isSecret(pulumi.output(given.parts));

@@ -68,12 +68,13 @@ export function limitProblems(problems: readonly SettingProblem[]): SettingProbl
 export function formatProblems(
   problems: readonly SettingProblem[],
   describe: (problem: SettingProblem) => string = formatProblem,
+  outcome = "nothing was changed",
 ): string {
   const count = problems.length === 1 ? "1 problem" : `${problems.length} problems`;
   const shown = limitProblems(problems).map(describe);
   const more = problems.length - shown.length;
   return [
-    `The etcd cluster cannot be built as configured (${count}); nothing was changed.`,
+    `The etcd cluster cannot be built as configured (${count}); ${outcome}.`,
     ...shown,
     ...(more === 0 ? [] : [`and ${more} more.`]),
   ].join("\n  - ");

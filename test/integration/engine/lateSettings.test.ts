@@ -147,6 +147,28 @@ test("literals that become outputs change nothing, and only ids depend on their 
   ]);
 });
 
+test("a refusal after a source was replaced says that its dependents may be gone", async () => {
+  const buildMachines = (arn: string) => ({ policyArns: [from("existing", arn)] });
+  await succeed({ machines: buildMachines(`${policy}b`) });
+  const { failed, said, operations } = await run(
+    { machines: buildMachines("nonsense") },
+    { env: { SOURCE: "other" } },
+  );
+  const deleted = operations.filter(({ kind }) => kind === "delete").map(({ name }) => name);
+  assert.ok(failed && deleted.includes("etcd-m1-123456789012-policy/b"), said);
+  assert.match(
+    said,
+    /\(1 problem\); the component has changed nothing\. But if this run has replaced the source of machines\.policyArns, Pulumi may have deleted what depends on it/,
+  );
+  assert.doesNotMatch(said, /nothing was changed/);
+  const mended = await succeed(
+    { machines: buildMachines(`${policy}b`) },
+    { env: { SOURCE: "other" } },
+  );
+  const created = mended.operations.filter(({ kind }) => kind === "create").map(({ name }) => name);
+  assert.ok(created.includes("etcd-m1-123456789012-policy/b"), mended.said);
+});
+
 test("a preview of a running cluster assumes the recorded values, and warns", async () => {
   const { said } = await succeed(allFrom("new"), preview);
   assert.deepEqual(listPlanned(said), ["create new"]);

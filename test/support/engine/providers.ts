@@ -54,6 +54,7 @@ const replacingArguments: Readonly<Record<string, readonly string[]>> = {
   Instance: ["ami", "keyName", "subnetId", "userData", "userDataBase64"],
   KeyPair: ["keyName", "publicKey"],
   NetworkInterface: ["subnetId"],
+  RolePolicyAttachment: ["role", "policyArn"],
   Subnet: ["vpcId", "cidrBlock", "availabilityZone"],
   Volume: ["availabilityZone", "encrypted", "kmsKeyId"],
   Vpc: ["cidrBlock"],
