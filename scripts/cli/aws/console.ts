@@ -7,6 +7,7 @@ import { getAwsClientConfig } from "./credentials.ts";
 export interface InstanceBootStatus {
   /** The EC2 instance state, such as `pending`, `running` or `stopped`. */
   readonly state?: string | undefined;
+  readonly launchedAt?: Date | undefined;
   /** What the boot script is waiting for, if sshd has not started yet. */
   readonly boot?: string | undefined;
 }
@@ -35,8 +36,10 @@ export async function readInstanceBootStatus(instanceId: string): Promise<Instan
       .send(new GetConsoleOutputCommand({ InstanceId: instanceId, Latest: true }), limit)
       .catch(() => undefined),
   ]);
+  const instance = described?.Reservations?.[0]?.Instances?.[0];
   return {
-    state: described?.Reservations?.[0]?.Instances?.[0]?.State?.Name,
+    state: instance?.State?.Name,
+    launchedAt: instance?.LaunchTime,
     boot: parseBootProgress(Buffer.from(output?.Output ?? "", "base64").toString()),
   };
 }

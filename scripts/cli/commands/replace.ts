@@ -10,10 +10,15 @@ import {
   diagnoseCluster,
   isHealthUnknown,
   isInQuorum,
+  type MemberCondition,
   type MemberDiagnosis,
 } from "../status/diagnosis.ts";
 import { gatherMemberStatuses } from "../status/examine.ts";
-import { queryMemberStatus, queryGroupInstanceOrThrow } from "../status/members.ts";
+import {
+  queryMemberStatus,
+  queryGroupInstance,
+  queryGroupInstanceOrThrow,
+} from "../status/members.ts";
 import { describeRemainingQuorum } from "../status/quorum.ts";
 import type { OperatorConfirmation } from "../stack/confirmation.ts";
 import { CommandRefusedError } from "../terminal/errors.ts";
@@ -32,6 +37,18 @@ const turnTimeoutSeconds = 90;
 
 /** Timeout of one verification attempt; attempts repeat until the command's own timeout. */
 const verifyAttemptSeconds = 20;
+
+/** A machine that does not serve at this age is stuck, and may be replaced. */
+const maxBootMinutes = 10;
+
+/** The conditions that a member passes through between two machines. */
+const conditionsOfReplacement: readonly MemberCondition[] = [
+  "noSsh",
+  "booting",
+  "waiting",
+  "starting",
+  "catchingUp",
+];
 
 interface SelectedMember {
   readonly cluster: string;
@@ -150,6 +167,29 @@ async function requireSuccessor(
   printProgress(`${member.name} will get no other machine for now: ${why}`);
 }
 
+/**
+ * Finds a replacement that is under way, as after an interrupted `replace`. `old` is the machine
+ * that terminates, if it is still there.
+ */
+async function findReplacementUnderWay(
+  { groupName }: StackMember,
+  { cause }: MemberDiagnosis,
+): Promise<{ readonly description: string; readonly old?: string } | undefined> {
+  if (!conditionsOfReplacement.includes(cause)) return undefined;
+  const { instanceId } = await queryGroupInstance(groupName);
+  if (instanceId === undefined) return undefined;
+  const { readInstanceBootStatus } = await import("../aws/console.ts");
+  const { state, launchedAt } = await readInstanceBootStatus(instanceId);
+  if (state === "shutting-down" || state === "terminated")
+    return { description: `${instanceId} terminates already`, old: instanceId };
+  if (launchedAt === undefined) return undefined;
+  const stuckAt = new Date(launchedAt.getTime() + 60_000 * maxBootMinutes);
+  if (stuckAt < new Date()) return undefined;
+  return {
+    description: `${instanceId} is new and does not serve yet, and is not replaced before ${stuckAt.toISOString()}`,
+  };
+}
+
 export async function runReplaceCommand(
   wanted: string,
   seconds: number,
@@ -159,6 +199,14 @@ export async function runReplaceCommand(
   const { cluster, member } = selected;
   confirmation.check(cluster);
   let found = await selected.examine();
+  const underWay = await findReplacementUnderWay(member, found);
+  if (underWay !== undefined) {
+    printProgress(`${member.name}: ${underWay.description}; this command only waits`);
+    if (!confirmation.isPossible) return exitCodes.notConfirmed;
+    const goal = { ...underWay, isVerified: found.areOthersHealthy };
+    await waitUntilMemberServes(selected, seconds, goal);
+    return exitCodes.ok;
+  }
   const action =
     requireReplacementMethod(found) === "agent"
       ? "hands leadership over, stops etcd and terminates its machine"
@@ -177,7 +225,7 @@ export async function runReplaceCommand(
   setInterruptionReport({
     known: `${member.name} keeps its data, and a replacement that has begun goes on`,
     unknown: `whether ${member.name} has given up ${machine}`,
-    next: `wait three minutes, then see which machine it has: \`${formatCliCommand("status")}\`. Another \`replace\` would replace a new machine too`,
+    next: `wait three minutes, then see which machine it has: \`${formatCliCommand("status")}\`. Another \`replace\` would replace a new machine too, once that serves`,
   });
   const old =
     method === "agent"
@@ -186,7 +234,7 @@ export async function runReplaceCommand(
   setInterruptionReport({
     known: `${old} terminates, and ${member.name} gets a new machine without this command`,
     unknown: `whether ${member.name} serves again`,
-    next: `\`${formatCliCommand("verify")}\`. Another \`replace\` would replace the new machine too`,
+    next: `\`${formatCliCommand("verify")}\`. Another \`replace\` would replace the new machine too, once that serves`,
   });
   printProgress(`${member.name}: ${old} terminates`);
   await waitUntilMemberServes(selected, seconds, { old, isVerified: found.areOthersHealthy });

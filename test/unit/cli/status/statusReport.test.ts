@@ -210,6 +210,34 @@ test("a frozen member's machine, as its group names it, is terminated only while
   assert.deepEqual(await run(noQuorum, frozen, frozen), [true, 0]);
 });
 
+test("replace only waits for a machine that terminates, or that boots and is young", async () => {
+  const group = `<AutoScalingGroups><member><DesiredCapacity>1</DesiredCapacity><Instances><member><InstanceId>i-2</InstanceId></member></Instances><Tags><member><Key>${ownerTagKeys.cluster}</Key><Value>dev</Value></member></Tags></member></AutoScalingGroups>`;
+  /** m3 is as described for its first answer, and then serves on i-1. */
+  const run = async (first: string, state: string, ageMinutes: number) => {
+    deploy(healthy, healthy, healthy);
+    const asked = shell.file(randomUUID());
+    const verified = { id: "1", clusterId: "1", version: "3.6.0", revision: 1, dbSizeBytes: 1 };
+    const answer = JSON.stringify({ ...healthy, ...verified, name: "m3", checkedAt: new Date() });
+    shell.program(
+      "ssh",
+      `case "$*" in *" m3 "*) [ -e ${asked} ] || { : > ${asked}; ${first}; exit; };; esac; echo '${answer}'`,
+    );
+    shell.results.set("DescribeAutoScalingGroups", group);
+    const launchTime = new Date(Date.now() - 60_000 * ageMinutes).toISOString();
+    const instance = `<instanceState><name>${state}</name></instanceState><launchTime>${launchTime}</launchTime>`;
+    shell.replies.set("DescribeInstances", () => [
+      200,
+      `<R><reservationSet><item><instancesSet><item>${instance}</item></instancesSet></item></reservationSet></R>`,
+    ]);
+    const { result } = await capture(async () => runReplaceCommand("m3", 5, confirmByFlag(true)));
+    return [result, shell.calls.filter((call) => call.includes("Terminate")).length];
+  };
+  assert.deepEqual(await run("exit 255", "running", 9), [0, 0]);
+  assert.deepEqual(await run("exit 255", "shutting-down", 600), [0, 0]);
+  assert.deepEqual(await run("exit 255", "running", 11), [0, 1]);
+  assert.deepEqual(await run(`echo '${JSON.stringify(frozen)}'`, "running", 9), [0, 1]);
+});
+
 test("replace shows why Auto Scaling does not name the machine", async (t) => {
   deploy(healthy, healthy, frozen);
   const error = "<Error><Code>ValidationError</Code><Message>its own words</Message></Error>";
