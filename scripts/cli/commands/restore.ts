@@ -8,6 +8,7 @@ import {
   type RestoreContext,
 } from "../recovery/finish.ts";
 import { describeRepeat } from "../recovery/interruptedRestore.ts";
+import { listMoveWarnings } from "../recovery/moveWarning.ts";
 import {
   findPlanDrift,
   planClusterRestore,
@@ -163,7 +164,8 @@ async function executeRestorePlan(
   }
   const steps = describeRestoreSteps(plan).map((each, at) => `  ${at + 1}. ${each}`);
   const warning = replayMismatch === undefined ? [] : [formatMismatchWarning(replayMismatch)];
-  show([`${cluster} ${description}`, ...warning, "", ...steps].join("\n"));
+  const moved = listMoveWarnings(plan, { ...prepared, isPreview: !confirmation.isPossible });
+  show([`${cluster} ${description}`, ...warning, ...moved, "", ...steps].join("\n"));
   show(`\n${restartCachingClientsAdvice}`);
   if (plan.obstacles.length > 0) throw new Error(plan.obstacles.join("\n"));
   if (plan.proposed.length > 0 && !confirmation.isInteractive) {
