@@ -9,3 +9,9 @@ const moveAlarmPattern = new RegExp(
 
 /** Whether one of the errors in etcd's status, which are in protobuf's text format, is this alarm. */
 export const isMoveAlarm = (error: string): boolean => moveAlarmPattern.test(error);
+
+/** Whether a member's `health` names no other CORRUPT alarm than this, so that nothing is damaged. */
+export function isOnlyMovedOut(health: string): boolean {
+  const alarms = health.split("; ").filter((error) => error.includes("alarm:CORRUPT"));
+  return alarms.length > 0 && alarms.every(isMoveAlarm);
+}

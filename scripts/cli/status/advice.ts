@@ -1,5 +1,6 @@
 /** Turns a cluster's diagnosis into text, and suggests the next commands to run. */
 
+import { isOnlyMovedOut } from "../../../components/contract/api/moveAlarm.ts";
 import { formatCliCommand, formatPulumiCommand } from "../stack/suggestedCommands.ts";
 import { formatAwsCommand } from "../aws/credentials.ts";
 import { getTargetCluster } from "../stack/target.ts";
@@ -176,7 +177,9 @@ function suggestMemberCommands({ cause, row, isDispensable }: MemberDiagnosis): 
     runbook: [waitsRunbook, logs],
   };
   const steps: Readonly<Record<MemberCondition, SuggestedCommand[]>> = {
-    corrupt: [suggestCommand("runbook corrupt", "how to repair it")],
+    corrupt: isOnlyMovedOut(row.health)
+      ? [suggestCommand("etcdctl -- alarm disarm", "only to move back: lets clients write here")]
+      : [suggestCommand("runbook corrupt", "how to repair it")],
     databaseFull: [
       suggestCommand("runbook no-space", "what the agents try first, and how to make room"),
     ],
@@ -383,7 +386,9 @@ export function summarizeClusterHealth(
       ? `serves, but ${who.join(", ")} ${who.length === 1 ? "accepts" : "accept"} no new connection`
       : `serves, but ${who.join(", ")} ${be(who)} not healthy`,
     databaseFull: "accepts no writes: its database is full",
-    corrupt: "accepts no writes: etcd has raised its CORRUPT alarm",
+    corrupt: sick.every(({ cause, row }) => cause !== "corrupt" || isOnlyMovedOut(row.health))
+      ? "accepts no writes: `migrate out` has moved its keys to another etcd"
+      : "accepts no writes: etcd has raised its CORRUPT alarm",
     split: "has members in different etcd clusters",
     down: `is down: ${explainOutage(members)}`,
     maybeDown: "may be down: no member that answers has a quorum",

@@ -119,6 +119,24 @@ for (const [kind, [states, cause, command = "", alarm]] of Object.entries(faults
   });
 }
 
+test("a cluster that `migrate out` has left is not sent to repair, unless a member is corrupt", () => {
+  const moved = "memberID:470021465444  alarm:CORRUPT";
+  const describe = (health: string) => {
+    const state = { ...healthy, health };
+    const { diagnosis, findings, next } = examine([state, state, state]);
+    const summary = summarizeClusterHealth("shop", diagnosis, findings);
+    return [summary, ...next.map(({ command }) => shorten(command))];
+  };
+  assert.deepEqual(describe(moved), [
+    "shop accepts no writes: `migrate out` has moved its keys to another etcd.",
+    "etcdctl -- alarm disarm",
+  ]);
+  assert.deepEqual(describe(`${moved}; alarm:CORRUPT`), [
+    "shop accepts no writes: etcd has raised its CORRUPT alarm.",
+    "runbook corrupt",
+  ]);
+});
+
 const failedBackup = { ...healthy, upkeep: { at: 1, problems: { backup: "no room" } } };
 const looping = {
   ...stopped,
