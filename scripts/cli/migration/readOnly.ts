@@ -4,14 +4,15 @@
  * deletions pass.
  */
 
+import { moveAlarmMemberId } from "../../../components/contract/api/moveAlarm.ts";
 import { errorMessage } from "../../../components/contract/util/errorMessage.ts";
 import type { FailoverEtcdClient } from "./failoverClient.ts";
 
-/**
- * The alarm's member id spells "moved" in ASCII, and belongs to no real member. Our agents
- * recognize this id and leave the alarm raised.
- */
-const readOnlyAlarm = { memberID: BigInt("0x6d6f766564").toString(), alarm: "Corrupt" } as const;
+/** Our agents recognize the alarm's member id, and leave the alarm raised. */
+const readOnlyAlarm = {
+  memberID: BigInt(`0x${moveAlarmMemberId}`).toString(),
+  alarm: "Corrupt",
+} as const;
 
 export async function makeEtcdReadOnly(etcd: FailoverEtcdClient): Promise<void> {
   await etcd.ask(async (client) =>

@@ -1,5 +1,6 @@
 /** Decides which of etcd's alarms are real, and which the agent may disarm. */
 
+import { moveAlarmMemberId } from "../../../../components/contract/api/moveAlarm.ts";
 import type {
   EtcdAlarm,
   MemberListEntry,
@@ -14,12 +15,6 @@ import type { KeyHashComparison } from "./keyHashes.ts";
 export const unknownMemberAlarmId = "0";
 
 /**
- * The member id ("moved" in hex) under which `etcd-cluster migrate out` raises CORRUPT, to block
- * all writes permanently.
- */
-const migratedOutAlarmId = "6d6f766564";
-
-/**
  * Why the agent may disarm an alarm; undefined when it must stay. It may if the alarm names an id
  * that is not a member (left in a snapshot, or by a removed member), or if CORRUPT names members
  * whose keys equal the majority's. An alarm without a member's id stands for all voters. The alarm
@@ -31,7 +26,7 @@ export function findDisarmReason(
   members: readonly Pick<MemberListEntry, "id" | "isLearner">[],
   keys: Pick<KeyHashComparison, "alike" | "different"> | undefined,
 ): string | undefined {
-  if (memberId === migratedOutAlarmId) {
+  if (memberId === moveAlarmMemberId) {
     return undefined;
   }
   if (memberId !== unknownMemberAlarmId && !members.some(({ id }) => id === memberId)) {
