@@ -219,6 +219,8 @@ export const surveyResponseSchema = z.object({
   log: logPositionSchema.extend({ applied: z.int() }).optional(),
   /** Whether etcd keeps crashing here, or a recovery has failed to replay this member's log. */
   isCrashing: z.boolean().optional(),
+  /** Whether a recovery has stopped here, because its replay differs from what the cluster had. */
+  isReplayWrong: z.boolean().optional(),
   etcdVersion: shellSafeWordSchema.optional(),
   /** Whether this member's etcd answers, and has the alarm of `migrate out`. */
   isMovedOut: z.boolean().optional(),

@@ -79,6 +79,7 @@ export async function surveyCluster(): Promise<AgentResponse<"survey">> {
     canAttest,
     log: await log?.catch(() => undefined),
     isCrashing: findCrashLoop(await readCrashHistory()) !== undefined || agent?.wait === "survivor",
+    isReplayWrong: agent?.wait === "replayDiffers",
     etcdVersion: config?.artifacts.etcd.version,
     isMovedOut: status?.errors.some(isMoveAlarm) ?? false,
   };

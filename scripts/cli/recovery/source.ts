@@ -102,8 +102,12 @@ export async function findRestoreSource(
       },
     };
   }
+  const finder = members.find(({ survey }) => typeof survey !== "string" && survey.isReplayWrong);
+  const replayMismatch =
+    finder && `${finder.name} has found that the replay differs from what the cluster had`;
   if (copy === undefined) {
     return {
+      replayMismatch,
       description:
         "restores the newest copy among the members' volumes, the backups and the log archive\nlost: writes that none of these holds",
     };
@@ -125,6 +129,7 @@ export async function findRestoreSource(
     }
     return {
       description: `restores ${path} of ${holder}\nlost: every write that it does not hold`,
+      replayMismatch: holder === finder?.name ? replayMismatch : undefined,
     };
   }
   if (!/^(backups|journal|control\/sources)\/[A-Za-z0-9/.-]{1,280}$/.test(copy)) {

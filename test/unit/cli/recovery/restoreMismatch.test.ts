@@ -52,7 +52,7 @@ const answer = {
 /** The warnings in the plan. m2 runs but cannot attest, so the restore ends after its plan. */
 async function listWarnings(added: object, ...args: readonly string[]): Promise<string[]> {
   writeFileSync(file("m1"), JSON.stringify({ ...answer, ...added, canAttest: true }));
-  writeFileSync(file("m2"), JSON.stringify({ ...answer, canAttest: false }));
+  writeFileSync(file("m2"), JSON.stringify({ ...answer, ...added, canAttest: false }));
   const { stdout, stderr } = await execa(process.execPath, [shippedCommand, "restore", ...args], {
     env: {
       PATH: `${folder}:${process.env["PATH"]}`,
@@ -64,7 +64,7 @@ async function listWarnings(added: object, ...args: readonly string[]): Promise<
     reject: false,
     stdin: "ignore",
   });
-  assert.match(stdout, /^ {2}1\. take a backup/m, stderr);
+  assert.match(stdout, "hasQuorum" in added ? /^ {2}1\. stop/m : /^ {2}1\. take a backup/m, stderr);
   return stdout.split("\n").filter((line) => line.startsWith("WARNING"));
 }
 
@@ -84,4 +84,13 @@ test("a difference that shows while the data is prepared is named before the swi
     `WARNING: it differs. ${consequence}`,
   ]);
   assert.deepEqual(await listWarnings({}, ...args), []);
+});
+
+test("the plan that continues a stopped recovery says what has stopped it", async () => {
+  const rollCall = { phase: "rollCall", epoch: 2, attested: [], unaccounted: [], candidates: [] };
+  const down = { ...rollCall, hasQuorum: false };
+  assert.deepEqual(await listWarnings({ ...down, isReplayWrong: true }), [
+    `WARNING: m1 has found that the replay differs from what the cluster had. ${consequence}`,
+  ]);
+  assert.deepEqual(await listWarnings(down), []);
 });
