@@ -16,6 +16,7 @@ import {
   describeCompactedHistory,
   findForeignChanges,
   formatChangedKeys,
+  type ForeignChange,
 } from "./clientWrites.ts";
 import { isNoSpaceError, isTooLargeError, type FailoverEtcdClient } from "./failoverClient.ts";
 import { LeaseGrantLog, LeaseMirror } from "./leases.ts";
@@ -25,6 +26,7 @@ import {
   migrationReceiptKey,
   readMigrationMarker,
   readMigrationReceipt,
+  stoppingWriteKey,
   type MigrationMarker,
 } from "./marker.ts";
 import { quotaReachedMessage, checkDestinationEmpty, describeOversizedKey } from "./preflight.ts";
@@ -108,7 +110,8 @@ export class DestinationWriter {
     const target = new DestinationWriter(etcd, source, mark ?? absent, say, grants);
     try {
       await target.#checkRevisions(revision);
-      await target.write([{ key: migrationReceiptKey, value: undefined, lease: "0" }]);
+      const outdated = [migrationReceiptKey, stoppingWriteKey];
+      await target.write(outdated.map((key) => ({ key, value: undefined, lease: "0" })));
     } catch (error) {
       target.close();
       throw error;
@@ -166,8 +169,7 @@ export class DestinationWriter {
     if (upTo <= this.#checked) return;
     const revisions = { after: this.#checked, upTo, mark: BigInt(this.#mark) };
     const { changes, hasHistory } = await findForeignChanges(this.#etcd, revisions, this.#grants);
-    const writes = changes.filter(({ kind }) => kind === "client");
-    if (writes.length > 0) throw new Error(describeClientWrites(writes, this.#from));
+    if (changes.length > 0) await this.#assertNoClientWrite(changes);
     if (!hasHistory) throw new Error(describeCompactedHistory(this.#checked, this.#from));
     this.#checked = upTo;
     if (changes.length === 0) return;
@@ -177,6 +179,21 @@ export class DestinationWriter {
     // Note this check in the marker at once: a later run would find the lease granted again, and
     // take its end for a client's deletion.
     await this.#transaction([[]]);
+  }
+
+  async #assertNoClientWrite(changes: readonly ForeignChange[]): Promise<void> {
+    const [stopped] = await this.#etcd.readKeys([stoppingWriteKey]);
+    const writes = changes.filter(
+      ({ kind, revision }) => kind === "client" || String(revision) === stopped?.value.toString(),
+    );
+    if (writes[0] === undefined) return;
+    const note = { key: stoppingWriteKey, value: Buffer.from(String(writes[0].revision)) };
+    await this.#etcd
+      .ask(async (client) => client.kv.put(note))
+      .catch((error: unknown) => {
+        this.#say(`cannot note the client's write for the next run: ${errorMessage(error)}`);
+      });
+    throw new Error(describeClientWrites(writes, this.#from));
   }
 
   /** Whether an agent or an expiring lease has changed a key since the last call. */

@@ -35,6 +35,12 @@ export async function readMigrationMarker(
   return { from, checked: areAllOurs ? BigInt(revision) : last, revision, version };
 }
 
+/**
+ * Has the revision of a client's write that has stopped a migration. Once a deleted key's lease has
+ * ended, nothing else tells that deletion from an expiry.
+ */
+export const stoppingWriteKey = Buffer.from(`${agentKeyPrefix}move-stopped`);
+
 /** The hand-over puts this key, and the start of another migration deletes it. */
 export const migrationReceiptKey = Buffer.from(`${agentKeyPrefix}moved`);
 

@@ -1,5 +1,7 @@
 /** Makes Node trust the servers that etcdctl trusts. */
 
+import { existsSync, readdirSync, readFileSync, statSync } from "node:fs";
+import { join } from "node:path";
 import { createSecureContext, getCACertificates, type SecureContext } from "node:tls";
 import { credentials as grpcCredentials, type ChannelCredentials } from "@grpc/grpc-js";
 import type { Etcd3, IOptions } from "etcd3";
@@ -9,6 +11,20 @@ export type TlsCredentials = NonNullable<IOptions["credentials"]> & {
   readonly skipsVerification?: boolean;
 };
 
+/** Node reads SSL_CERT_FILE, and SSL_CERT_DIR as one folder. For etcdctl, that is a list. */
+function listSystemAuthorities(): string[] {
+  const folders = process.env["SSL_CERT_DIR"]?.split(":").filter(Boolean) ?? [];
+  const files = folders
+    .filter((folder) => existsSync(folder))
+    .flatMap((folder) => readdirSync(folder).map((name) => join(folder, name)))
+    .filter((file) => statSync(file, { throwIfNoEntry: false })?.isFile());
+  return [
+    ...getCACertificates("default"),
+    ...getCACertificates("system"),
+    ...files.map((file) => readFileSync(file, "utf8")),
+  ];
+}
+
 /** The options of `tls.connect` for these credentials. */
 export function buildTlsOptions(tls: TlsCredentials): {
   secureContext: SecureContext;
@@ -16,8 +32,7 @@ export function buildTlsOptions(tls: TlsCredentials): {
 } {
   const ca = tls.rootCertificate as Buffer | undefined;
   const secureContext = createSecureContext({
-    // The system's authorities include those of SSL_CERT_FILE and SSL_CERT_DIR.
-    ca: ca ?? [...getCACertificates("default"), ...getCACertificates("system")],
+    ca: ca ?? listSystemAuthorities(),
     cert: tls.certChain,
     key: tls.privateKey,
     // Go ends a chain at any trusted certificate; OpenSSL by default only at a self-signed one.

@@ -93,6 +93,19 @@ for (const [what, key, change, value] of [
   });
 }
 
+it("a deletion that has stopped a run stops the next one too, after its lease has ended", async () => {
+  await assert.rejects(
+    moveAround(async () => remove("lock")),
+    matchRefusal("lock"),
+  );
+  await fresh.client.leaseClient.leaseRevoke({ ID: "7" });
+  const message = await move().then(() => "", String);
+  assert.match(message, matchRefusal("lock"));
+  await followRemedy(message);
+  assert.deepEqual(await move(), []);
+  assert.equal(await read("etcd-cluster/move-stopped"), null);
+});
+
 it("a value stays although the old etcd changes the same key", async () => {
   const act = async (): Promise<void> => {
     await write("copied");

@@ -104,6 +104,12 @@ for (const [what, served, variables, refusal] of [
   ["a self-signed certificate", [selfSigned], trust(selfSigned), undefined],
   ["SSL_CERT_FILE", [server], { SSL_CERT_FILE: writePem(team.pem) }, undefined],
   ["SSL_CERT_DIR", [server], { SSL_CERT_DIR: dirname(writePem(team.pem)) }, undefined],
+  [
+    "a list in SSL_CERT_DIR",
+    [server],
+    { SSL_CERT_DIR: `/none:${dirname(writePem("no certificate"))}:${dirname(writePem(team.pem))}` },
+    undefined,
+  ],
   ["a skipped verification", [misnamed], { [skipping]: "true" }, undefined],
   ["a verification that is not skipped", [server], { [skipping]: "false" }, notTrusted],
   ["another CA under the same root", [server, team, root], trust(otherTeam), notTrusted],
