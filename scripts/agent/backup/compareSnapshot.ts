@@ -44,6 +44,13 @@ export async function compareSnapshotWithMembers(
   { voters, votes }: CollectedVotes,
 ): Promise<KeyCountAndHash | undefined> {
   const { etcd, backup } = snapshot;
+  // No member can give a hash at such a revision.
+  if (backup.revision > (await etcd.linearizableRead())) {
+    return refuseSnapshot(
+      etcd,
+      `the snapshot has revision ${backup.revision}, which the cluster has not reached`,
+    );
+  }
   const others = votes.filter(({ name }) => name !== backup.member);
   if (others.length === 0) return votes[0]?.keys;
   let restored: KeyCountAndHash[];
@@ -54,11 +61,14 @@ export async function compareSnapshotWithMembers(
     if (error instanceof RestoredEtcdStartError && isDamageMessage(error.message)) {
       return refuseSnapshot(etcd, `the snapshot is damaged: ${error.message}`);
     }
-    logLine(`the backup is not compared with the other members: ${describeError(error)}`);
+    logNotCompared(describeError(error));
     return findUnanimousHash(others);
   }
   const { dissenters, isRefused, confirmed } = judgeSnapshot(voters, restored, others);
-  if (dissenters.length === 0) return confirmed;
+  if (dissenters.length === 0) {
+    if (confirmed === undefined) logNotCompared("their hashes are from another compaction");
+    return confirmed;
+  }
   const difference = `the keys of ${backup.member} differ from those of ${dissenters.join(" and ")} at revision ${backup.revision}`;
   if (isRefused) return refuseSnapshot(etcd, difference);
   logLine(`${difference}; a majority has the backup's, and the members now compare their keys`);
@@ -66,11 +76,15 @@ export async function compareSnapshotWithMembers(
   return confirmed;
 }
 
+function logNotCompared(reason: string): void {
+  logLine(`the backup is not compared with the other members: ${reason}`);
+}
+
 /** Has the members find out which of them is wrong, and throws. */
 export async function refuseSnapshot(etcd: EtcdEndpoint, reason: string): Promise<never> {
   const next = (await requestKeyComparison(etcd))
     ? ". The members now compare their keys; an outvoted one rejoins, and the leader then takes a backup. `etcd-cluster status` shows the progress"
-    : "";
+    : ". `etcd-cluster verify` checks the members";
   throw new NonRetryableError(`no backup was stored, because ${reason}${next}`);
 }
 

@@ -21,7 +21,9 @@ export async function requestKeyComparison(etcd: EtcdEndpoint): Promise<boolean>
     const voters = selectVoters(await etcd.memberList());
     if (voters.length === 1) return false;
     for (const { id } of voters) {
-      await etcd.claim(buildRequestKey(id), "requested", requestTtlSeconds);
+      const key = buildRequestKey(id);
+      if ((await etcd.read(key)) === undefined)
+        await etcd.claim(key, "requested", requestTtlSeconds);
     }
     return true;
   } catch (error) {

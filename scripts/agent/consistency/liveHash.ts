@@ -16,12 +16,13 @@ import type { MemberVote } from "../decisions/backup/snapshotVotes.ts";
 const followerCallTimeoutMs = 15_000;
 
 /**
- * Adds a revision to a large database, which may be idle and compacted up to its newest one. etcd
- * hashes a compacted revision only while it is the newest, and the preload and the hash lock write.
+ * Adds a revision to a database that is compacted up to its newest one, or that is large, and so
+ * takes long enough to become that. etcd hashes a compacted revision only while it is the newest.
  */
 export async function ensureHashableRevision(etcd: EtcdEndpoint): Promise<void> {
-  const { id, dbSizeBytes, errors } = await etcd.status();
-  if (dbSizeBytes <= smallDatabaseBytes || errors.length > 0) return;
+  const { id, dbSizeBytes, revision, errors } = await etcd.status();
+  if (errors.length > 0) return;
+  if (dbSizeBytes <= smallDatabaseBytes && (await etcd.canReadAt(revision - 1n))) return;
   await etcd.writeProbe(`etcd-cluster/probe/hash/${id}`, "probe").catch((error: unknown) => {
     logLine(`cannot add a revision to hash: ${describeError(error)}`);
   });

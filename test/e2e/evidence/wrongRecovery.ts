@@ -98,8 +98,12 @@ export async function waitsAfterWrongReplay(cluster: Cluster, context: TestConte
   assert.equal((await bucket.record()).generation, 1);
   assert.deepEqual(await bucket.keys("control/sources/"), []);
 
-  assert.match(status, /`etcd-cluster restore[^`]*` continues with that data/);
-  const restored = await runCommand(cluster, "restore", "--confirm", cluster.name);
+  const history = await runCommand(cluster, "history", "--prefix", "/shop/", "--since", "1h");
+  context.diagnostic(history.stderr);
+  assert.match(history.stderr, /INCOMPLETE: .* the replay differs/);
+  const [, printed = assert.fail("status names no command")] =
+    /`etcd-cluster ([^`]+)`\s+continues/.exec(status) ?? [];
+  const restored = await runCommand(cluster, ...printed.split(" "), "--confirm", cluster.name);
   context.diagnostic(restored.stdout + restored.stderr);
   assert.equal(restored.code, 0);
   assert.match(restored.stdout, /^WARNING: .*the replay differs/m);

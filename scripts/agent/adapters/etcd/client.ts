@@ -226,7 +226,7 @@ export class EtcdEndpoint {
     // The library's own hashKV() calls a method that does not exist under that name; the layer
     // below it works.
     const below = this.#client.maintenance["client"] as ICallable<unknown>;
-    const bypassesCache = isNewest && !(await this.#canReadAt(revision - 1n));
+    const bypassesCache = isNewest && !(await this.canReadAt(revision - 1n));
     const answer = await below.exec<IHashKVResponse>(
       "Maintenance",
       "hashKv",
@@ -240,7 +240,7 @@ export class EtcdEndpoint {
     return { hash: BigInt(answer.hash).toString(), compactRevision: answer.compact_revision };
   }
 
-  async #canReadAt(revision: bigint): Promise<boolean> {
+  async canReadAt(revision: bigint): Promise<boolean> {
     const request = { key: allKeysBound, serializable: true, revision: revision.toString() };
     return this.#client.kv.range(request, this.#bounded()).then(
       () => true,

@@ -32,8 +32,10 @@ export function judgeSnapshot(
   const compared = votes
     .map((vote) => ({ ...vote, ...compareRestoredHashes(restored, [["live", vote.keys]]) }))
     .filter(({ against }) => against === "live");
-  const agreeing = compared.filter(({ problem }) => problem === undefined);
-  const dissenters = compared.filter(({ problem }) => problem !== undefined);
+  // Only the hash counts. If a compaction has deleted a live key from every member's file, their
+  // indexes still count that key, and no member is right that the snapshot could lose against.
+  const agreeing = compared.filter(({ keys, restored: own }) => own?.hash === keys.hash);
+  const dissenters = compared.filter((vote) => !agreeing.includes(vote));
   return {
     dissenters: dissenters.map(({ name }) => name),
     isRefused: dissenters.length > 0 && 1 + agreeing.length < quorumSize(voters),

@@ -1,9 +1,9 @@
 /** Tests that a snapshot with a silently damaged value is not stored, and what happens instead. */
 
 import assert from "node:assert/strict";
-import { mkdirSync, readFileSync, readlinkSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { mkdirSync, readFileSync, readlinkSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { after, afterEach, it } from "node:test";
+import { after, afterEach, beforeEach, it } from "node:test";
 import { loadAgentAtRoot } from "../../../support/agent/agentLibrary.ts";
 import { UpkeepCluster } from "../../../support/agent/upkeepCluster.ts";
 import { eventually } from "../../../support/poll.ts";
@@ -36,6 +36,17 @@ async function setValue(name: string, from: string, to: string): Promise<void> {
 
 const damageValue = (name: string) => setValue(name, "RIGHT-VALUE", "WRONG-VALUE");
 
+const folder = join(cluster.root(leader), "opt/etcd-cluster/etcd/current");
+const programs = readlinkSync(folder);
+rmSync(folder);
+mkdirSync(folder);
+
+/** Runs a line of shell before one of the leader's programs. */
+function wrapProgram(name: string, line = ""): void {
+  const script = `#!/bin/sh\n${line}\nexec '${programs}/${name}' "$@"\n`;
+  writeFileSync(join(folder, name), script, { mode: 0o755 });
+}
+
 async function backUp(name: string) {
   const before = cloud.backups();
   const { exitCode, stderr } = await cluster.agent(name, "backup", "--reason", "asked");
@@ -48,6 +59,9 @@ async function backUp(name: string) {
 const refused = { exitCode: 1, stored: 0, asked: 3 };
 
 await cluster.etcdctl(leader, "put", "balance", "RIGHT-VALUE");
+beforeEach(() => {
+  for (const name of ["etcd", "etcdctl", "etcdutl"]) wrapProgram(name);
+});
 afterEach(async () => {
   for (const name of names) await setValue(name, "WRONG-VALUE", "RIGHT-VALUE");
   await cluster.etcdctl(leader, "del", ...requests);
@@ -80,6 +94,12 @@ it("refuses it in an idle cluster that is compacted up to its last write", async
   await damageValue(leader);
   const json = await cluster.etcdctl(leader, "get", "none", "-w", "json");
   await cluster.etcdctl(leader, "compact", "--physical", String(JSON.parse(json).header.revision));
+  // A client writes just after the snapshot.
+  wrapProgram(
+    "etcdctl",
+    `'${programs}/etcdctl' "$@" || exit
+    case "$*" in *"snapshot save"*) '${programs}/etcdctl' $(echo "$*" | sed 's/snapshot save.*//') put late write;; esac; exit`,
+  );
   assert.deepEqual((await backUp(leader)).outcome, refused);
 });
 
@@ -128,15 +148,7 @@ it("makes the asked member find that it is outvoted, although its etcd was compa
 });
 
 it("stores a backup that cannot be compared, with the others' hash for the drill", async () => {
-  const folder = join(cluster.root(leader), "opt/etcd-cluster/etcd/current");
-  const programs = readlinkSync(folder);
-  rmSync(folder);
-  mkdirSync(folder);
-  for (const name of ["etcdutl", "etcdctl"]) symlinkSync(join(programs, name), join(folder, name));
-  const replaceEtcd = (line: string) => {
-    const script = `#!/bin/sh\n[ "$1" != --version ] || exec ${programs}/etcd "$@"\n${line}\n`;
-    writeFileSync(join(folder, "etcd"), script, { mode: 0o755 });
-  };
+  const replaceEtcd = (line: string) => wrapProgram("etcd", `[ "$1" = --version ] || { ${line}; }`);
   for (const line of ["kill -9 $$", "echo 'unknown flag' >&2; exit 1"]) {
     replaceEtcd(line);
     await cluster.etcdctl(leader, "put", "next", "write");
@@ -147,4 +159,27 @@ it("stores a backup that cannot be compared, with the others' hash for the drill
   }
   replaceEtcd("echo 'panic: failed to unmarshal mvccpb.KeyValue' >&2; exit 2");
   assert.deepEqual((await backUp(leader)).outcome, refused);
+});
+
+it("stores a backup after a compaction has deleted a live key on every member", async () => {
+  await cluster.etcdctl(leader, "put", "z/a", "1");
+  await cluster.transact(leader, "\ndel z/ --from-key\nput z/a 2\n\n\n");
+  const { header } = JSON.parse(await cluster.etcdctl(leader, "get", "none", "-w", "json"));
+  await cluster.etcdctl(leader, "put", "next", "write");
+  await cluster.etcdctl(leader, "compact", "--physical", String(header.revision));
+  const { outcome, stderr } = await backUp(leader);
+  assert.deepEqual(outcome, { exitCode: 0, stored: 1, asked: 0 }, stderr);
+});
+
+// This comes last, because the damage cannot be undone.
+it("refuses a snapshot whose newest record has a damaged revision", async () => {
+  const { header } = JSON.parse(await cluster.etcdctl(leader, "put", "last", "1", "-w", "json"));
+  const encode = (revision: number) =>
+    `${Buffer.from(revision.toString(16).padStart(16, "0"), "hex").toString("latin1")}_`;
+  const [right, wrong] = [encode(header.revision), encode(header.revision + 2 ** 16)];
+  await eventually(() => assert.ok(readFileSync(getDatabase(leader), "latin1").includes(right)));
+  replaceBytes(leader, right, wrong);
+  const { outcome, stderr } = await backUp(leader);
+  assert.deepEqual(outcome, refused);
+  assert.match(stderr, /, which the cluster has not reached/);
 });
