@@ -47,6 +47,7 @@ export default {
       "commands/",
       "recovery/",
       "revert/",
+      "notes/",
       "migration/",
       "stateRepair/",
       "status/",

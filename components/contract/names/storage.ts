@@ -50,6 +50,8 @@ export const bucketKeys = {
    * may. The dot keeps the notes from being listed as events.
    */
   restoreNotes: "events/operator/.restores/",
+  /** The same for open reverts. */
+  revertNotes: "events/operator/.reverts/",
   /** Prefix of the logs from one member's systemd journal. */
   logs: (member: string) => `logs/${member}/`,
   /** Prefix of the marker objects, `<time>/<name>`, that say when client certificates expire. */

@@ -35,7 +35,7 @@ import { addReportToError, setInterruptionReport } from "../terminal/interruptio
 import { exitCodes, printResult, printProgress } from "../terminal/output.ts";
 import { isRelativeTime } from "../terminal/time.ts";
 import { formatCliCommand, addStackFlagsToCommands } from "../stack/suggestedCommands.ts";
-import { AgentCallError, callAgent } from "../remote/agentCalls.ts";
+import { callAgent, isAgentRefusal } from "../remote/agentCalls.ts";
 import {
   describeLogCut,
   listAppliedBeyondCut,
@@ -81,9 +81,7 @@ export async function runRestoreCommand(options: RestoreCommandOptions): Promise
   };
   const stop = { isUnderWay: false };
   const code = await executeRestorePlan(run, plan, members, stop).catch(async (error: unknown) => {
-    // A member's refusal is a result, not an interruption.
-    const isRefusal = error instanceof AgentCallError && error.exitCode === exitCodes.failed;
-    if (isRelative && isRefusal && (await notes.withdraw())) printFixedCommand();
+    if (isRelative && isAgentRefusal(error) && (await notes.withdraw())) printFixedCommand();
     else if (isRelative || stop.isUnderWay) addReportToError(error);
     throw error;
   });

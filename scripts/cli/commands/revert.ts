@@ -14,7 +14,7 @@ import {
   describeUncertainTime,
   parseRestorePointOptions,
 } from "../recovery/restorePoint.ts";
-import { callAgent } from "../remote/agentCalls.ts";
+import { callAgent, isAgentRefusal } from "../remote/agentCalls.ts";
 import { SshSession } from "../remote/sshSession.ts";
 import { openClusterConnection } from "../migration/ownCluster.ts";
 import {
@@ -22,10 +22,19 @@ import {
   planRevertFromLiveKeys,
   type RevertWriteResult,
 } from "../revert/live.ts";
-import { explainIrreversibleRevert, type RevertWrite } from "../revert/plan.ts";
-import { describeLateDeletes, describeSkippedKeys, describeRevertPlan } from "../revert/report.ts";
+import {
+  explainIrreversibleRevert,
+  skipKeysChangedSince,
+  type RevertWrite,
+} from "../revert/plan.ts";
+import {
+  describeLateDeletes,
+  describeSkippedKeys,
+  describeRevertPlan,
+  formatRevertCommand,
+} from "../revert/report.ts";
+import { RevertNotes } from "../revert/revertNotes.ts";
 import { getClusterName, readStackOutputs, type ClusterStackOutputs } from "../stack/outputs.ts";
-import { formatCliCommand } from "../stack/suggestedCommands.ts";
 import { pickFollowerOrAny } from "../status/members.ts";
 import { confirmByClusterName } from "../stack/confirmation.ts";
 import { restartCachingClientsAdvice } from "../terminal/advice.ts";
@@ -115,28 +124,37 @@ export async function runRevertCommand(options: GetOrRevertOptions): Promise<num
   if (prefix === "") {
     throw new UsageError("--prefix is empty: `etcd-cluster restore` takes all keys back");
   }
-  const wanted = parsePastKeysOptions(options);
+  const typed = parsePastKeysOptions(options);
   const stack = await readStackOutputs();
   const cluster = getClusterName(stack);
   const confirmation = confirmByClusterName(options.confirm);
   confirmation.check(cluster);
   const session = new SshSession(stack);
-  const resume = formatResumeCommand(wanted, onlyMissing);
+  const notes = new RevertNotes(stack, options);
+  const resumed = await notes.findRevertToFinish();
+  const wanted = resumed ? { ...typed, at: String(Date.parse(resumed.words.at)) } : typed;
+  // Without a prompt, no plan would show the operator that a repeated `--at 10m` has moved on.
+  if (options.confirm !== undefined) await notes.open();
+  const resume = notes.formatCommand();
   setInterruptionReport({ known: "nothing was changed", next: `\`${resume}\`` });
   const [access, past] = await Promise.all([
     openClusterConnection(session, stack),
     queryPastKeys(session, stack, { ...wanted, plan: "yes" }),
-  ]);
+  ]).catch(async (error: unknown) => {
+    if (isAgentRefusal(error)) await notes.withdraw();
+    throw error;
+  });
   const { revision, generation } = past;
   const interruption = new AbortController();
   const etcd = new FailoverEtcdClient(access, interruption.signal);
   try {
     let step = "reading the live keys";
-    const plan = await progressReporter.during(
+    const fullPlan = await progressReporter.during(
       () => step,
       async () =>
         planRevertFromLiveKeys(etcd, prefix, past.keys, onlyMissing, (now) => (step = now)),
     );
+    const plan = skipKeysChangedSince(fullPlan, resumed?.planRevision ?? Infinity);
     const goal = `${onlyMissing ? "the missing keys of " : ""}${formatKeyOrValue(Buffer.from(prefix))} as it was at revision ${revision} of generation ${generation}`;
     const boundary = describeRestoreBoundary(past.boundary, wanted.at, !onlyMissing);
     const hasWrites = plan.writes.length > 0;
@@ -145,10 +163,8 @@ export async function runRevertCommand(options: GetOrRevertOptions): Promise<num
     );
     if (hasWrites) printProgress(restartCachingClientsAdvice);
     const undoObstacle = explainIrreversibleRevert(plan.writes, plan.present, past);
-    const before = ["--before-revision", String(plan.revision + 1n)];
-    const undo = undoObstacle
-      ? undefined
-      : formatCliCommand("revert", "--prefix", prefix, ...before);
+    const beforeRevision = String(plan.revision + 1n);
+    const undo = undoObstacle ? undefined : formatRevertCommand({ prefix, beforeRevision });
     if (hasWrites && undoObstacle) {
       printProgress(`WARNING: another revert cannot undo this one, because ${undoObstacle}`);
     }
@@ -156,6 +172,7 @@ export async function runRevertCommand(options: GetOrRevertOptions): Promise<num
     if (!isConfirmed && isRelativeTime(options.at)) {
       printProgress(`--at will mean a later time; for the same time: \`${resume}\``);
     }
+    if (isConfirmed && hasWrites) await notes.open(Number(plan.revision));
     setInterruptionReport(undefined);
     if (isConfirmed && hasWrites && undo) printProgress(`to undo this: ${undo}`);
     const late = await applyUntilInterrupted(etcd, isConfirmed ? plan.writes : [], interruption);
@@ -193,6 +210,7 @@ export async function runRevertCommand(options: GetOrRevertOptions): Promise<num
     const mayHaveWritten =
       writes.length > 0 || late.leftAlone.some(({ reason }) => reason === "unconfirmed");
     if (isConfirmed && mayHaveWritten) printProgress(restartCachingClientsAdvice);
+    if (isFinished && isConfirmed && confirmation.isPossible) await notes.close();
     if (isFinished) return isConfirmed ? exitCodes.ok : exitCodes.notConfirmed;
     const signal = interruption.signal.reason as NodeJS.Signals | undefined;
     const cause = signal ? "interrupted" : (late.failure ?? "raise the setting maxRequestMiB");
@@ -205,16 +223,6 @@ export async function runRevertCommand(options: GetOrRevertOptions): Promise<num
   } finally {
     etcd.close();
   }
-}
-
-/**
- * Builds the command that resumes this revert, with an absolute time in place of `10 minutes ago`.
- */
-function formatResumeCommand(wanted: AgentCommandOptions<"keys">, onlyMissing: boolean): string {
-  const { prefix = "", at, "before-revision": revision = "" } = wanted;
-  const when = at ? ["--at", formatIsoTime(Number(at))] : ["--before-revision", revision];
-  const flags = onlyMissing ? ["--only-missing"] : [];
-  return formatCliCommand("revert", "--prefix", prefix, ...when, ...flags);
 }
 
 /**

@@ -128,7 +128,6 @@ export async function unfenceAndVerify(
   // A run that restores nothing may be finishing one that was interrupted before this advice.
   printProgress(restartCachingClientsAdvice);
   setInterruptionReport(undefined);
-  // An operator may repeat a restore that was not verified, so its note stays open.
-  if (verified && confirmation.isPossible) await notes.close();
+  if (confirmation.isPossible) await (verified ? notes.close() : notes.markUnverified());
   return verified ? exitCodes.ok : exitCodes.unhealthy;
 }

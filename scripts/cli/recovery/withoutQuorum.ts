@@ -8,7 +8,7 @@ import type {
   AgentCommandOptions,
 } from "../../../components/contract/api/agentApi.ts";
 import { checkMemberFenced } from "../aws/fencing.ts";
-import { callAgent } from "../remote/agentCalls.ts";
+import { callAgent, isAgentRefusal } from "../remote/agentCalls.ts";
 import { pickFollowerOrAny } from "../status/members.ts";
 import { requireMember, type ClusterStackOutputs } from "../stack/outputs.ts";
 import { restartCachingClientsAdvice } from "../terminal/advice.ts";
@@ -16,6 +16,7 @@ import { CommandRefusedError } from "../terminal/errors.ts";
 import { setInterruptionReport } from "../terminal/interruption.ts";
 import { printProgress } from "../terminal/output.ts";
 import { formatTable } from "../terminal/table.ts";
+import { isRelativeTime } from "../terminal/time.ts";
 import { describeRepeat } from "./interruptedRestore.ts";
 import { listMoveWarnings } from "./moveWarning.ts";
 import { RestoreNotes } from "./restoreNotes.ts";
@@ -72,6 +73,14 @@ async function assertMembersFenced(
   }
 }
 
+async function assertNotRepeated(notes: RestoreNotes, generation: number): Promise<void> {
+  const interrupted = await notes.findRestoreToFinish(generation);
+  if (interrupted === undefined) return;
+  throw new CommandRefusedError(
+    `not restored again: ${describeRepeat(interrupted, generation)}. ${restartCachingClientsAdvice} To restore anew: ${notes.formatCommand("--again")}`,
+  );
+}
+
 export interface NoQuorumRestoreOptions {
   readonly copy?: string | undefined;
   readonly beforeRevision?: string | undefined;
@@ -94,9 +103,21 @@ export async function restoreWithoutQuorum(
   const off = fenced?.split(",") ?? [];
   await assertMembersFenced(stack, off);
   const members = stack.members.filter(({ name }) => !off.includes(name));
+  const notes = new RestoreNotes(stack, values);
   if (wanted !== undefined) {
     const worker = await pickFollowerOrAny(session, members);
-    const restorePoint = await callAgent(session, worker, "moment", wanted);
+    if (confirm !== undefined && isRelativeTime(values.at)) {
+      // The search can take long, and a repeated `--at 10m` would have moved on by then.
+      const { generation } = await callAgent(session, worker, "restore", { fenced }, 60);
+      await assertNotRepeated(notes, generation);
+      await notes.open(generation);
+    }
+    const restorePoint = await callAgent(session, worker, "moment", wanted).catch(
+      async (error: unknown) => {
+        if (isAgentRefusal(error)) await notes.withdraw();
+        throw error;
+      },
+    );
     const beyond = describeLogBeyondBucket([], restorePoint);
     process.stdout.write(`${describeRestorePoint(restorePoint, wanted.at, beyond)}\n`);
     if (confirm === undefined) {
@@ -118,13 +139,7 @@ export async function restoreWithoutQuorum(
     return undefined;
   }
   commandContext.isConfirmed = true;
-  const notes = new RestoreNotes(stack, values);
-  const interrupted = await notes.findRestoreToFinish(before.generation);
-  if (interrupted !== undefined) {
-    throw new CommandRefusedError(
-      `not restored again: ${describeRepeat(interrupted, before.generation)}. ${restartCachingClientsAdvice} To restore anew: ${notes.formatCommand("--again")}`,
-    );
-  }
+  await assertNotRepeated(notes, before.generation);
   await notes.open(before.generation, { fenced: [] });
   setInterruptionReport({
     known: "the member goes on with the restore without this command",

@@ -64,6 +64,11 @@ export class ConnectionLostError extends AgentCallError {}
 /** The member's agent does not know a command or an option, and has done nothing. */
 export class AgentTooOldError extends CommandRefusedError {}
 
+/** Whether the agent has answered with a refusal. That is a result, not an interruption. */
+export const isAgentRefusal = (error: unknown): boolean =>
+  error instanceof AgentTooOldError ||
+  (error instanceof AgentCallError && error.exitCode === exitCodes.failed);
+
 /** Waits up to 30 s longer than the agent, so that the agent's own message arrives. */
 function computeCallTimeout(spec: AgentCommandSpec, options: object): number {
   const limit = computeAgentTimeout(spec, options) ?? 3600;

@@ -1,7 +1,16 @@
-/** Describes a revert's plan, and the keys that it did not write. Pure. */
+/** Describes a revert: its command, its plan, and the keys that it did not write. */
 
+import { formatCliCommand } from "../stack/suggestedCommands.ts";
 import { formatKeyOrValue } from "../terminal/untrustedText.ts";
+import type { RevertRequest } from "./interruptedRevert.ts";
 import type { SkippedKey, RevertPlan, RevertWrite } from "./plan.ts";
+
+export function formatRevertCommand(request: RevertRequest): string {
+  const { prefix, at, beforeRevision = "", onlyMissing } = request;
+  const when = at === undefined ? ["--before-revision", beforeRevision] : ["--at", at];
+  const flags = onlyMissing === true ? ["--only-missing"] : [];
+  return formatCliCommand("revert", "--prefix", prefix, ...when, ...flags);
+}
 
 const skipReasonLabels: Readonly<Record<SkippedKey["reason"], string>> = {
   leaseEnded: "left alone, because their leases have ended",

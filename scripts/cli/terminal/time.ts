@@ -46,10 +46,10 @@ export function parseTimeOption(option: string, text: string, now = processStart
   );
 }
 
-/** Whether a valid time, such as `10m`, would mean another moment if it were typed tomorrow. */
+/** Whether a valid time, such as `10m`, would mean another moment if it were typed next week. */
 export function isRelativeTime(text: string | undefined): boolean {
   if (text === undefined) return false;
-  return resolveTimeAt(text, processStartedAt + 86_400_000) !== parseTimeOption("--at", text);
+  return resolveTimeAt(text, processStartedAt + 604_800_000) !== parseTimeOption("--at", text);
 }
 
 /** What a time would have meant at `now`. A zone's abbreviation may be valid only in one season. */

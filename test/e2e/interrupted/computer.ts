@@ -104,6 +104,10 @@ export class Computer {
     execFileSync(...this.#laptop.wrapCommand("nft", `table ip lid { ${chain}; }`));
   }
 
+  kill(): void {
+    this.#child?.kill("SIGKILL");
+  }
+
   pressCtrlC(): void {
     this.#child?.stdin.write("\x03");
   }

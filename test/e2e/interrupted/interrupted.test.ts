@@ -13,6 +13,7 @@ import { dropLock, replaceLockMember } from "./locks.ts";
 import { dropReplace, dropRestart } from "./machines.ts";
 import { dropHandOver } from "./migrate.ts";
 import { dropRestore, interruptRestore } from "./restore.ts";
+import { killRevert } from "./revert.ts";
 import { Scene, type Figures } from "./scene.ts";
 import { dropSnapshot, stallSnapshot } from "./snapshot.ts";
 
@@ -29,6 +30,7 @@ const rows: readonly Row[] = [
   ["terminal-closed", async (scene) => interruptRestore(scene, "hangup")],
   ...withBothDrops("restore-rollcall", async (scene, drop) => dropRestore(scene, drop, "rollCall")),
   ...withBothDrops("restore-switch", async (scene, drop) => dropRestore(scene, drop, "switch")),
+  ["revert", killRevert],
   ...withBothDrops("replace", dropReplace),
   ...withBothDrops("restart", dropRestart),
   ...withBothDrops("lock", dropLock),

@@ -1,6 +1,6 @@
 /**
  * A cluster of one for the commands that read the past: a real etcd with client certificates, and
- * the agent's code that archives and replays its log. `pulumi`, `ssh` and S3 are stand-ins.
+ * the agent's code that archives and replays its log. `pulumi`, `ssh` and AWS are stand-ins.
  */
 
 import { once } from "node:events";
@@ -40,6 +40,9 @@ import { shippedCommand } from "../shippedCommand.ts";
 
 /** Options that the agents of the first releases refuse. */
 const newerOptions = ["--since", "--until", "--encoding", "--plan"];
+
+const callerIdentity =
+  "<GetCallerIdentityResponse><GetCallerIdentityResult><Account>123456789012</Account><Arn>arn:aws:iam::123456789012:user/ada</Arn></GetCallerIdentityResult></GetCallerIdentityResponse>";
 
 /** Bytes from a latin1 string. */
 export const bytes = (latin1: string): Buffer => Buffer.from(latin1, "latin1");
@@ -202,8 +205,13 @@ export async function startArchivedCluster(version?: EtcdVersion) {
       .then((outcome) => response.end(JSON.stringify(outcome)));
   });
   await once(machine.listen(0, address), "listening");
+  const sts = createServer((_, response) => {
+    response.end(callerIdentity);
+  });
+  await once(sts.listen(0, "127.0.0.1"), "listening");
   const stack = {
     ...outputs,
+    backupBucket: "bucket",
     bastionHost: "",
     bastionHostKey: "",
     members: [{ ...outputs.members[0], address }],
@@ -320,6 +328,10 @@ sys.exit(code)
           env: {
             AWS_EC2_METADATA_DISABLED: "true",
             AWS_ENDPOINT_URL: s3.endpoint,
+            AWS_ENDPOINT_URL_STS: `http://127.0.0.1:${(sts.address() as AddressInfo).port}`,
+            AWS_REGION: "eu-central-1",
+            AWS_ACCESS_KEY_ID: "test",
+            AWS_SECRET_ACCESS_KEY: "test",
             PATH: `${folder}/bin:${process.env["PATH"] ?? ""}`,
           },
         },
@@ -329,6 +341,7 @@ sys.exit(code)
       await stopArchive();
       for (const each of clients) each.close();
       machine.close();
+      sts.close();
       await Promise.all([etcd.end(), s3.stop()]);
       rmSync(folder, { recursive: true });
     },

@@ -90,8 +90,13 @@ export async function startScriptedMember() {
     program: shell.program,
     variables: { ...shell.variables, AWS_PROFILE: "staging" },
     listNotes: () => [...stored().keys()].filter((key) => key.includes(".restores/")),
-    denyBucket() {
-      for (const method of ["GET", "PUT"])
+    /** Replaces the text of every note. */
+    editNotes(edit: (text: string) => string) {
+      for (const [url, body] of objects)
+        if (url.includes(".restores/")) objects.set(url, edit(body));
+    },
+    denyBucket(methods = ["GET", "PUT"]) {
+      for (const method of methods)
         replies.set(method, () => [403, "<Error><Code>AccessDenied</Code></Error>"]);
     },
     /** `facts` replace fields of the answer. Every member of the roster gives that answer. */

@@ -139,7 +139,7 @@ function addGetAndRevertCommands(program: Command): void {
     defineClusterCommand(program, "revert", {
       summary: "revert the keys under a prefix, while the cluster serves",
       description:
-        "Shows what it would create, change and delete under a prefix, asks for confirmation, and makes these writes like any client. All other keys stay. A key that a client changes meanwhile is left alone, and so is one whose lease has expired. It prints the command that undoes it, or warns before it asks that there is none. If it stops early, it lists what is left and how to finish.",
+        "Shows what it would create, change and delete under a prefix, asks for confirmation, and makes these writes like any client. All other keys stay. A key that a client changes meanwhile is left alone, and so is one whose lease has expired. It prints the command that undoes it, or warns before it asks that there is none. If it stops early, it lists what is left and how to finish. Typed again after an interruption, a relative --at finishes the first revert or is refused.",
       examples: ["revert --prefix /app --before-revision 4711"],
     }),
   )

@@ -42,6 +42,15 @@ async function interrupt(line: string, call: string, signal: NodeJS.Signals) {
   };
 }
 
+/** Moves the times in the notes back. */
+function ageNotes(hours: number): void {
+  member.editNotes((text) =>
+    text.replace(/(?<=At":)\d+/g, (time) => String(Number(time) - hours * 3_600_000)),
+  );
+}
+
+const olderScript = [join(import.meta.dirname, "../../../../scripts/operator/restore.ts")];
+
 const python = needs("python3");
 
 const lastLines = (text: string, count: number) => text.split("\n").slice(-count);
@@ -126,32 +135,86 @@ for (const [when, script, generation] of [
   );
 }
 
-test("a restore that is not verified is not repeated", python, async () => {
+test("a restore that is not verified is refused for 12 hours, and then anew", python, async () => {
+  member.script({ fails: "verify" });
+  assert.equal((await start("--copy m1 --confirm dev")).exitCode, 3);
+  member.script({});
+  for (const hours of [0, 11]) {
+    ageNotes(hours);
+    const { exitCode, stderr } = await start("--copy m1 --confirm dev");
+    assert.deepEqual(
+      [exitCode, member.readGeneration(), ...lastLines(stderr, 2)],
+      [
+        1,
+        2,
+        "  to keep the present data: `etcd-cluster verify`",
+        "  to restore anew, which loses the writes since: `etcd-cluster restore --copy m1 --confirm dev --again`",
+      ],
+    );
+  }
+  ageNotes(1);
+  const { exitCode } = await start("--copy m1 --confirm dev");
+  assert.deepEqual([exitCode, member.readGeneration()], [0, 3]);
+});
+
+test("a restore that a second run could not verify is refused too", python, async () => {
+  await interrupt("--at 1m --confirm dev", "verify", "SIGKILL");
   member.script({ fails: "verify" });
   assert.equal((await start("--at 1m --confirm dev")).exitCode, 3);
   member.script({});
-  assert.deepEqual(
-    [(await start("--at 1m --confirm dev")).exitCode, member.readGeneration()],
-    [0, 2],
-  );
+  const { exitCode, stderr } = await start("--at 1m --confirm dev");
+  assert.match(stderr, /has restored the cluster, but could not verify it\n/);
+  assert.deepEqual([exitCode, member.readGeneration()], [1, 2]);
 });
 
-test(
-  "without the bucket, only words that may mean other data by now are refused",
-  python,
-  async () => {
-    member.denyBucket();
-    assert.deepEqual(
-      [(await start("--at 1m --confirm dev")).exitCode, member.readGeneration()],
-      [0, 2],
-    );
-    const second = await start("--at 1m --confirm dev");
-    assert.match(second.stderr, /nothing was changed: this may repeat an interrupted restore/);
-    assert.deepEqual([second.exitCode, member.readGeneration()], [1, 2]);
+test("a relative time with --again does not repeat its own first run", python, async () => {
+  await interrupt("--at 1m --confirm dev --again", "verify", "SIGKILL");
+  const { exitCode } = await start("--at 1m --confirm dev --again");
+  assert.deepEqual([exitCode, member.readGeneration()], [0, 2]);
+});
+
+test("a note of release 0.5.0 is understood", python, async () => {
+  await interrupt("--at 1m --confirm dev", "verify", "SIGKILL");
+  const typedAt = Date.now() - 300_000;
+  const at = new Date(typedAt - 60_000).toISOString();
+  member.editNotes(
+    () =>
+      `{"typedAt":${typedAt},"words":{"at":"${at}"},"generation":1,"switching":{"sourceKey":"${sourceKey}","fenced":[]}}`,
+  );
+  const { exitCode } = await start("--at 1m --confirm dev");
+  assert.deepEqual([exitCode, member.readGeneration()], [0, 2]);
+});
+
+for (const [obstacle, arrange, cause] of [
+  ["without the bucket", () => member.denyBucket(), /cannot be asked/],
+  [
+    "with a damaged note",
+    () => member.editNotes((text) => text.slice(0, 20)),
+    /\.restores\/\d+-\w+\.json is damaged/,
+  ],
+] as const) {
+  test(`${obstacle}, only words that may mean other data by now are refused`, python, async () => {
+    await interrupt("--at 1m --confirm dev", "verify", "SIGKILL");
+    arrange();
+    for (const words of ["--at 1m", "--copy m1"]) {
+      const { exitCode, stderr } = await start(`${words} --confirm dev`);
+      assert.match(stderr, /nothing was changed: this may repeat an interrupted restore.* --again/);
+      assert.match(stderr, cause);
+      assert.deepEqual([exitCode, member.readGeneration()], [1, 2]);
+    }
     await start("--before-revision 2 --confirm dev");
     assert.equal(member.readGeneration(), 3);
-  },
-);
+  });
+}
+
+test("a relative time that cannot be noted is refused, and its remedy works", python, async () => {
+  member.denyBucket(["PUT"]);
+  const { exitCode, stderr } = await start("--at 1m --confirm dev");
+  const remedy = `--at ${/^--at is (.*)/m.exec(stderr)?.[1]} --confirm dev`;
+  assert.ok(stderr.endsWith(`For the same time: \`etcd-cluster restore ${remedy}\``), stderr);
+  assert.deepEqual([exitCode, member.readGeneration()], [1, 1]);
+  assert.deepEqual([(await start(remedy)).exitCode, member.readGeneration()], [0, 2]);
+});
 
 test(
   "a plan for a relative time gives the command with the absolute one, and notes nothing",
@@ -171,13 +234,30 @@ test(
 );
 
 test("the older script does not repeat a restore whose answer was lost", python, async () => {
-  const script = [join(import.meta.dirname, "../../../../scripts/operator/restore.ts")];
   member.script({ dropsAfter: "restore --confirm" });
-  const first = await start("--at 1m --confirm dev", script);
+  const first = await start("--at 1m --confirm dev", olderScript);
   assert.ok(first.stderr.includes(`not known: whether generation 2 has begun. If so: ${advice}`));
   member.script({});
-  const second = await start("--at 1m --confirm dev", script);
+  const second = await start("--at 1m --confirm dev", olderScript);
   assert.deepEqual([first.exitCode, second.exitCode, member.readGeneration()], [1, 1, 2]);
+});
+
+test("the older script does not count a relative time anew", python, async () => {
+  member.script({ dropsBefore: "moment" });
+  const first = await start("--at 1m --confirm dev", olderScript);
+  member.script({});
+  const { exitCode, stderr } = await start("--at 1m --confirm dev", olderScript);
+  const at = /^--at is (.*)/m.exec(first.stderr)?.[1];
+  assert.ok(stderr.includes(`to finish that restore: \`etcd-cluster restore --at ${at} `), stderr);
+  assert.deepEqual([exitCode, member.readGeneration()], [1, 1]);
+});
+
+test("a time that the member refuses does not block the older script", python, async () => {
+  member.script({ fails: "moment" });
+  await start("--at 1m --confirm dev", olderScript);
+  member.script({});
+  const { exitCode } = await start("--at 1m --confirm dev", olderScript);
+  assert.deepEqual([exitCode, member.readGeneration()], [0, 2]);
 });
 
 test("a result that is not delivered leaves the restore open", python, async () => {
