@@ -62,6 +62,9 @@ export interface AgentCommandSpec {
 
 const timeoutOption = { "timeout-seconds": secondsPattern };
 
+/** An agent that does not know `key` refuses the command, and so never takes it for a prefix. */
+const keySelectionOptions = { prefix: /^/, key: /^[^]/ };
+
 const rolloutCommandSpec = {
   required: { config: sha256Pattern, ...timeoutOption },
   retriesS3: true,
@@ -205,7 +208,7 @@ export const agentCommands = {
     ...replayCommandSpec,
     readsKeys: true,
     optional: {
-      prefix: /^/,
+      ...keySelectionOptions,
       "since-seconds": positiveIntegerPattern,
       values: /^yes$/,
       since: positiveIntegerPattern,
@@ -219,7 +222,7 @@ export const agentCommands = {
     readsKeys: true,
     label: "reading the past keys",
     optional: {
-      prefix: /^/,
+      ...keySelectionOptions,
       "before-revision": positiveIntegerPattern,
       at: positiveIntegerPattern,
       plan: /^yes$/,

@@ -3,6 +3,7 @@
  * its etcd for nothing but its status, a count of keys and a snapshot.
  */
 
+import type { KeySelection } from "../../../components/contract/api/keySelection.ts";
 import {
   progressLinePrefix,
   type AgentResponse,
@@ -32,11 +33,17 @@ import { readPastKeys, type PastKeysRequest } from "../history/pastKeys.ts";
 import { removeUnclaimedSource } from "../adapters/volume/stagedSource.ts";
 import { withOperatorLock } from "./operatorLock.ts";
 
+function parseKeySelection({ prefix, key }: AgentCommandOptions<"history" | "keys">): KeySelection {
+  if (key === undefined) return { prefix: prefix ?? "" };
+  if (prefix === undefined) return { key };
+  throw new NonRetryableError("only one of a key and a prefix can be given");
+}
+
 export function parseHistoryRequest(given: AgentCommandOptions<"history">): HistoryRequest {
   return {
     since: Number(given.since ?? Date.now() - 1000 * Number(given["since-seconds"] ?? 3600)),
     until: Number(given.until ?? Infinity),
-    prefix: given.prefix ?? "",
+    ...parseKeySelection(given),
     values: given.values === "yes",
     encoding: given.encoding === undefined ? "utf8" : "base64",
   };
@@ -94,13 +101,13 @@ export async function runRestorePointCommand(
 
 export function parsePastKeysRequest(given: AgentCommandOptions<"keys">): PastKeysRequest {
   return {
-    prefix: given.prefix ?? "",
+    ...parseKeySelection(given),
     moment: parseRestorePointRequest(given),
     isPlan: given.plan === "yes",
   };
 }
 
-/** Reads the keys under a prefix as they were at a restore point. */
+/** Reads the selected keys as they were at a restore point. */
 export async function runKeysCommand(request: PastKeysRequest): Promise<AgentResponse<"keys">> {
   const { config } = await loadApprovedState(await loadMachineIdentity());
   const past = await withLogArchive((bucket, record, workDir) =>

@@ -3,6 +3,11 @@
  * disk and memory use do not grow with the period.
  */
 
+import {
+  createKeyTest,
+  type KeySelection,
+  type KeyTest,
+} from "../../../components/contract/api/keySelection.ts";
 import type {
   RestorePointBoundary,
   KeyHistoryEntry,
@@ -19,14 +24,13 @@ import { listLogWindow, type ClusterRoster } from "./logWindow.ts";
 import { withNewestUsableBackup, readHistory } from "./readHistory.ts";
 import type { RevisionHistory } from "./revisionHistory.ts";
 
-/** The period and prefix whose key changes `history` lists. */
-export interface HistoryRequest {
+/** The period and the keys whose changes `history` lists. */
+export type HistoryRequest = KeySelection & {
   /** Start of the period, in milliseconds since 1970. */
   readonly since: number;
   readonly until?: number;
   /** Encoding of the keys and values in the answer; UTF-8 by default. */
   readonly encoding?: "utf8" | "base64";
-  readonly prefix: string;
   /** Whether the answer includes the keys' values. */
   readonly values: boolean;
   /**
@@ -34,7 +38,7 @@ export interface HistoryRequest {
    * lagging.
    */
   readonly live?: { readonly revision: number; readonly dueAt: number } | undefined;
-}
+};
 
 /**
  * A period whose changes cannot be listed, in milliseconds since 1970. Without `to` it lasts until
@@ -66,7 +70,7 @@ export interface HistoryAnswer {
 const historyAnswerLimits = { bytes: 16 * 2 ** 20, changes: 20_000 } as const;
 
 /**
- * Lists the key changes under a prefix since a time, and the periods that the log archive lacks.
+ * Lists the selected keys' changes since a time, and the periods that the log archive lacks.
  */
 export async function listKeyChanges(
   bucket: Bucket,
@@ -75,8 +79,8 @@ export async function listKeyChanges(
   workDir: HistoryWorkDir,
 ): Promise<HistoryAnswer> {
   const { since, until: periodEnd = Infinity, encoding = "utf8", values, live } = request;
-  const prefix = Buffer.from(request.prefix).toString("latin1");
-  const keeps = (key: string): boolean => values && key.startsWith(prefix);
+  const selects = createKeyTest(request);
+  const keeps = (key: string): boolean => values && selects(key);
   const sources = {
     bucket,
     cluster,
@@ -112,7 +116,7 @@ export async function listKeyChanges(
         const { revision, at, latestAt = at } = each;
         const { earliestAt = at } = each.first;
         if (revision <= start.revision || latestAt < since || earliestAt > periodEnd) continue;
-        for (const change of listRevisionChanges(each, prefix)) {
+        for (const change of listRevisionChanges(each, selects)) {
           newest.changes.push(change);
           newest.bytes += countChangeBytes(change);
         }
@@ -196,11 +200,11 @@ function mergeAdjacentPeriods(periods: readonly MissingPeriod[]): MissingPeriod[
   return all;
 }
 
-/** Lists a revision's changes under a prefix. Prefix, users, keys and values are Latin-1. */
-function listRevisionChanges(placed: AttributedRevision, prefix: string): KeyHistoryEntry[] {
+/** Lists a revision's changes of the selected keys. Users, keys and values are Latin-1. */
+function listRevisionChanges(placed: AttributedRevision, selects: KeyTest): KeyHistoryEntry[] {
   const { revision, at, latestAt, user, cause } = placed;
   const { earliestAt } = placed.first;
-  const changes = placed.changes.filter(({ key }) => key.startsWith(prefix));
+  const changes = placed.changes.filter(({ key }) => selects(key));
   return changes.map(({ key, deleted, value }) => {
     // Spreads would take several times as long, for each of millions of changes.
     const change: KeyHistoryEntry = { revision, at, kind: deleted ? "delete" : "put", key };
@@ -223,13 +227,13 @@ function encodeChange(
   return { ...rest, key: encode(key), ...(value === undefined ? {} : { value: encode(value) }) };
 }
 
-/** Finds the last change under a prefix up to a revision, and the first one after it. */
+/** Finds the last change of a selected key up to a revision, and the first one after it. */
 export function findBoundaryChanges(
   revisions: readonly AttributedRevision[],
   revision: number,
-  prefix: string,
+  selects: KeyTest,
 ): RestorePointBoundary {
-  const changes = revisions.flatMap((each) => listRevisionChanges(each, prefix).slice(0, 1));
+  const changes = revisions.flatMap((each) => listRevisionChanges(each, selects).slice(0, 1));
   const kept = changes.findLast((each) => each.revision <= revision);
   const undone = changes.find((each) => each.revision > revision);
   return {

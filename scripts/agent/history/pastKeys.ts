@@ -1,5 +1,6 @@
-/** Reads the keys under a prefix as they were at a restore point. */
+/** Reads the selected keys as they were at a restore point. */
 
+import { createKeyTest, type KeySelection } from "../../../components/contract/api/keySelection.ts";
 import type { AgentResponse } from "../../../components/contract/api/agentApi.ts";
 import { describePointMismatch } from "../../../components/contract/api/pastKeys.ts";
 import { NonRetryableError } from "../../../components/contract/util/retry.ts";
@@ -14,23 +15,23 @@ import {
   type RestorePointRequest,
 } from "./pointSearch.ts";
 
-export interface PastKeysRequest {
-  readonly prefix: string;
+export type PastKeysRequest = KeySelection & {
   readonly moment: RestorePointRequest;
   /** Whether the keys are for a revert, which needs extra fields, and keys that can be trusted. */
   readonly isPlan?: boolean;
-}
+};
 
 /** Reads the keys at a restore point, in any generation. Changes nothing. */
 export async function readPastKeys(
   bucket: Bucket,
   cluster: ClusterRoster,
-  { prefix: text, moment, isPlan = false }: PastKeysRequest,
+  request: PastKeysRequest,
   workDir: HistoryWorkDir,
 ): Promise<AgentResponse<"keys">> {
-  const prefix = Buffer.from(text).toString("latin1");
+  const { moment, isPlan = false } = request;
+  const selects = createKeyTest(request);
   const search = await createPointSearch(bucket, cluster, workDir);
-  const found = await searchPoint({ ...search, prefix }, moment);
+  const found = await searchPoint({ ...search, selects }, moment);
   const { history, revision, keys, mismatch } = found;
   // The agent refuses, because the command of an earlier release would ignore the mismatch.
   if (isPlan && mismatch !== undefined)
@@ -45,7 +46,7 @@ export async function readPastKeys(
     generation: history.backup.rank.generation,
     revision,
     keys,
-    boundary: findBoundaryChanges(history.revisions, revision, prefix),
+    boundary: findBoundaryChanges(history.revisions, revision, selects),
     ...(mismatch && { mismatch }),
     ...(isPlan && { hasBackup: search.backups[0]?.rank.generation === cluster.generation }),
   };

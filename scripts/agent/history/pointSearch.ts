@@ -2,6 +2,7 @@
 
 import { join } from "node:path";
 
+import type { KeyTest } from "../../../components/contract/api/keySelection.ts";
 import type { AgentResponse } from "../../../components/contract/api/agentApi.ts";
 import {
   describePointMismatch,
@@ -44,8 +45,8 @@ const lookAheadLimits = { objects: 600, bytes: 8 * 2 ** 20 } as const;
 const maxCountedRevisions = 50_000;
 
 interface PointSearch extends HistorySources {
-  /** The keys under this prefix are read, and its changes next to the point are kept. */
-  readonly prefix?: string | undefined;
+  /** The selected keys are read, and their changes next to the point are kept. */
+  readonly selects?: KeyTest | undefined;
 }
 
 /** A point in the log archive, the state at it, and the history around it. */
@@ -190,7 +191,7 @@ async function readNearbyHistory(
   { backup, upTo, hasMore }: LogWindow,
   point: HistoryPoint,
 ): Promise<RevisionHistory> {
-  const { bucket, backups, workDir, prefix } = search;
+  const { bucket, backups, workDir, selects } = search;
   const { objects } = findGaplessLog(backup.rank, backup.journal);
   const ahead = findLastIndexWithinLimits(objects, upTo, lookAheadLimits);
   // All of the next upload is read, because any of its changes may be older than the time.
@@ -198,10 +199,10 @@ async function readNearbyHistory(
   const nearby = { backup, hasMore, upTo: last };
   const window = { ...(await extendUncheckedWindow(search, nearby, upTo)), backups };
   const revisions = (all: readonly AttributedRevision[]): AttributedRevision[] =>
-    selectNearbyRevisions(all, point, prefix);
+    selectNearbyRevisions(all, point, selects);
   // A database that needs a replay of its compacted part saves little, and may cost a second one.
   const later = await fetchLaterDatabase(search, window, true);
-  return readHistory(bucket, window, workDir, { revisions, point, prefix }, later);
+  return readHistory(bucket, window, workDir, { revisions, point, selects }, later);
 }
 
 /**
@@ -209,7 +210,7 @@ async function readNearbyHistory(
  * or the live cluster can confirm a point in it. A restore only warns, because it may be urgent.
  */
 async function extendUncheckedWindow(
-  { bucket, cluster, backups, workDir, prefix }: PointSearch,
+  { bucket, cluster, backups, workDir, selects }: PointSearch,
   window: LogWindow,
   pointIndex: number,
 ): Promise<LogWindow> {
@@ -227,24 +228,24 @@ async function extendUncheckedWindow(
     fetchObjectReadings(bucket, object, join(workDir.folder, "piece")),
   );
   if (readings.length > 0) return window;
-  if (prefix !== undefined) return listLogWindow(bucket, cluster, backup, checkedAt);
+  if (selects !== undefined) return listLogWindow(bucket, cluster, backup, checkedAt);
   workDir.log(
     "WARNING: this part of the log lacks the cluster's revisions, so this restore point is not fully checked: `etcd-cluster get` for the same point checks it",
   );
   return window;
 }
 
-/** The last revision up to a point and some later ones, and the two next to it under a prefix. */
+/** The last revision up to a point, some later ones, and the two selected ones next to it. */
 function selectNearbyRevisions(
   all: readonly AttributedRevision[],
   point: HistoryPoint,
-  prefix = "",
+  selects: KeyTest = () => true,
 ): AttributedRevision[] {
-  const isUnderPrefix = ({ changes }: AttributedRevision): boolean =>
-    changes.some(({ key }) => key.startsWith(prefix));
+  const isSelected = ({ changes }: AttributedRevision): boolean =>
+    changes.some(({ key }) => selects(key));
   const start = all.findLastIndex((each) => isAtOrBeforePoint(each, point));
-  const kept = all.findLastIndex((each, place) => place <= start && isUnderPrefix(each));
-  const undone = all.findIndex((each, place) => place > start && isUnderPrefix(each));
+  const kept = all.findLastIndex((each, place) => place <= start && isSelected(each));
+  const undone = all.findIndex((each, place) => place > start && isSelected(each));
   const isCounted = (place: number): boolean =>
     place >= start && place < start + maxCountedRevisions;
   return all.filter((_, place) => isCounted(place) || place === kept || place === undone);

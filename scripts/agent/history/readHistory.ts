@@ -7,7 +7,7 @@ import { join } from "node:path";
 
 import type { Bucket } from "../adapters/aws/s3.ts";
 import { BboltReader } from "../adapters/datadir/bbolt.ts";
-import { readKeysUnderPrefix, streamRevisionsAfter } from "../adapters/datadir/revisions.ts";
+import { readSelectedKeys, streamRevisionsAfter } from "../adapters/datadir/revisions.ts";
 import type { RawRaftEntry } from "../adapters/datadir/wal/entries.ts";
 import { addArchivedEntries } from "../archive/download.ts";
 import type { ReplayWorkDir } from "../archive/replay.ts";
@@ -89,7 +89,7 @@ async function readWithLaterDatabase(
   later: LaterDatabase,
 ): Promise<RevisionHistory | undefined> {
   const { backup } = window;
-  const { point, prefix } = filter;
+  const { point, selects } = filter;
   const earlier = getEarlierBackupPath(later.file);
   const check = createReplayCheck(window, workDir);
   const read = async (): Promise<RevisionHistory> => {
@@ -107,7 +107,7 @@ async function readWithLaterDatabase(
     if (replayed.lastRevision < untilRevision) return replayed;
     const history = await BboltReader.with(later.file, async (bolt) => {
       const deleted =
-        prefix === undefined
+        selects === undefined
           ? undefined
           : await readDeletedKeyLeases(earlier, bolt, backup.revision);
       const source = { window, later, bolt, check, deleted };
@@ -117,7 +117,7 @@ async function readWithLaterDatabase(
     return revision === undefined ? history : { ...history, state: { revision, keys: [] } };
   };
   try {
-    if (prefix !== undefined) {
+    if (selects !== undefined) {
       await workDir.checkRoom?.(backup, 0);
       await fetchBackup(bucket, backup, earlier, workDir.etcdFolder);
     }
@@ -128,10 +128,10 @@ async function readWithLaterDatabase(
     });
     if (history === undefined) return undefined;
     const checked = { ...history, mismatch: check.findMismatch(history.end.index) };
-    if (prefix === undefined || history.state === undefined) return checked;
+    if (selects === undefined || history.state === undefined) return checked;
     const { revision } = history.state;
     const overlay = { file: later.file, after: backup.revision };
-    const keys = await readKeysUnderPrefix(earlier, prefix, revision, overlay);
+    const keys = await readSelectedKeys(earlier, selects, revision, overlay);
     return { ...checked, state: { revision, keys } };
   } finally {
     await removeLaterDatabase(later.file);

@@ -3,7 +3,7 @@
 import { rm } from "node:fs/promises";
 
 import type { Bucket } from "../adapters/aws/s3.ts";
-import { readKeysUnderPrefix, readRevisionsAfter } from "../adapters/datadir/revisions.ts";
+import { readSelectedKeys, readRevisionsAfter } from "../adapters/datadir/revisions.ts";
 import { recoverFromArchive, type ReplayWorkDir } from "../archive/replay.ts";
 import {
   matchRevisionsToRequests,
@@ -41,7 +41,7 @@ export async function replayHistory(
     untilRevision = Infinity,
   }: { readonly check: ReplayCheck; readonly untilRevision?: number },
 ): Promise<RevisionHistory> {
-  const { values, point, prefix } = filter;
+  const { values, point, selects } = filter;
   const keep: NonNullable<HistoryFilter["revisions"]> = filter.revisions ?? ((all) => all);
   const { backup } = window;
   const upTo = Math.min(window.upTo, findGaplessLog(backup.rank, backup.journal).end.index);
@@ -64,7 +64,7 @@ export async function replayHistory(
     if (state !== undefined) return;
     const revision = findRevisionAtPoint({ backup, revisions, lastRevision }, end, point);
     if (revision === undefined) return;
-    const keys = prefix === undefined ? [] : await readKeysUnderPrefix(database, prefix, revision);
+    const keys = selects === undefined ? [] : await readSelectedKeys(database, selects, revision);
     state = { revision, keys };
   };
   const parseRequest = createRequestParser(window);

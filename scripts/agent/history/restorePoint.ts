@@ -92,7 +92,7 @@ export async function findRestorePoint(
       isMore,
       entries: last - upTo,
     },
-    boundary: findBoundaryChanges(revisions, revision, ""),
+    boundary: findBoundaryChanges(revisions, revision, () => true),
     ...(mismatch && { mismatch }),
   };
 }

@@ -1,5 +1,6 @@
 /** What is asked of a part of the log archive, and what reading it gives. */
 
+import type { KeyTest } from "../../../components/contract/api/keySelection.ts";
 import type { AgentResponse } from "../../../components/contract/api/agentApi.ts";
 import type { RawRaftEntry } from "../adapters/datadir/wal/entries.ts";
 import { parseEntryRequest, type RaftEntryRequest } from "../adapters/datadir/wal/request.ts";
@@ -24,7 +25,7 @@ export interface RevisionHistory {
   readonly end: LogPosition;
   /** Whether the bucket is known to have later entries, or objects that were not listed. */
   readonly isPartial: boolean;
-  /** The state at the filter's point, if the log reaches it. Without a prefix it has no keys. */
+  /** The state at the filter's point, if the log reaches it. Without `selects` it has no keys. */
   readonly state?: Pick<AgentResponse<"keys">, "revision" | "keys"> | undefined;
   /** Set if the revisions are not those that the cluster had. */
   readonly mismatch?: HistoryMismatch | undefined;
@@ -41,8 +42,8 @@ export interface HistoryFilter {
   readonly portionEntries?: number;
   /** The point whose state is read on the way. The filter has to keep its last revision. */
   readonly point?: HistoryPoint;
-  /** The state at the point has the keys under this prefix, a Latin-1 byte string. */
-  readonly prefix?: string | undefined;
+  /** Selects the keys of the state at the point. */
+  readonly selects?: KeyTest | undefined;
 }
 
 export function isAtOrBeforePoint(

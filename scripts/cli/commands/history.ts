@@ -3,7 +3,11 @@
 import type { AgentResponse } from "../../../components/contract/api/agentApi.ts";
 import type { KeyHistoryEntry } from "../../../components/contract/api/pastKeys.ts";
 import { describeReplayMismatch } from "../../../components/contract/api/replayMismatch.ts";
-import { assertUtf8Prefix, formatKeyChangeRow } from "../recovery/restorePoint.ts";
+import {
+  formatKeyChangeRow,
+  parseKeySelection,
+  type KeySelectionOptions,
+} from "../recovery/restorePoint.ts";
 import { callAgent } from "../remote/agentCalls.ts";
 import { pickMemberForReading } from "../status/members.ts";
 import { addStackFlagsToCommands } from "../stack/suggestedCommands.ts";
@@ -30,7 +34,7 @@ export function formatHistoryTable(
     return values ? [...row, formatKeyOrValue(Buffer.from(first.value ?? "", encoding))] : row;
   });
   const header = ["REVISION", "TIME", "USER", "CHANGE", "KEY", ...(values ? ["VALUE"] : [])];
-  const more = `${omitted} older changes are left out: choose a narrower --prefix or an earlier --until\n`;
+  const more = `${omitted} older changes are left out: choose fewer keys or an earlier --until\n`;
   return `${omitted === 0 ? "" : more}${formatTable(header, rows)}`;
 }
 
@@ -59,8 +63,7 @@ export function decodeHistory({ encoding, ...found }: KeyHistoryAnswer): object 
   return { ...found, changes };
 }
 
-export interface HistoryCommandOptions {
-  readonly prefix: string;
+export interface HistoryCommandOptions extends KeySelectionOptions {
   readonly since: string;
   readonly until?: string | undefined;
   readonly eachKey?: boolean | undefined;
@@ -69,8 +72,7 @@ export interface HistoryCommandOptions {
 }
 
 export async function runKeyHistoryCommand(options: HistoryCommandOptions): Promise<number> {
-  const { prefix, values } = options;
-  assertUtf8Prefix(prefix);
+  const selection = parseKeySelection(options);
   const { since, until } = parseTimeRangeOptions(options);
   const { stack, session } = await openCluster();
   const { member, found } = await session.withSharedBastion(async () => {
@@ -79,8 +81,8 @@ export async function runKeyHistoryCommand(options: HistoryCommandOptions): Prom
     const seconds = Math.ceil((Date.now() - since) / 1000) + 60;
     const found = await callAgent(session, member, "history", {
       "since-seconds": seconds,
-      prefix,
-      values: values ? "yes" : undefined,
+      ...selection,
+      values: options.values ? "yes" : undefined,
       since: Math.max(1, since),
       until,
       encoding: "base64",

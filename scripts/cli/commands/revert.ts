@@ -1,4 +1,4 @@
-/** `get` and `revert`: show or put back the keys under a prefix as they were at a restore point. */
+/** `get` and `revert`: show or put back a key or a prefix as it was at a restore point. */
 
 import { isUtf8 } from "node:buffer";
 import { constants } from "node:os";
@@ -9,10 +9,11 @@ import type {
 import { describePointMismatch } from "../../../components/contract/api/pastKeys.ts";
 import { FailoverEtcdClient } from "../migration/failoverClient.ts";
 import {
-  assertUtf8Prefix,
   describeRestoreBoundary,
   describeUncertainTime,
+  parseKeySelection,
   parseRestorePointOptions,
+  type KeySelectionOptions,
 } from "../recovery/restorePoint.ts";
 import { callAgent, isAgentRefusal } from "../remote/agentCalls.ts";
 import { SshSession } from "../remote/sshSession.ts";
@@ -30,6 +31,7 @@ import {
 import {
   describeLateDeletes,
   describeSkippedKeys,
+  describeRevertedKeys,
   describeRevertPlan,
   formatRevertCommand,
 } from "../revert/report.ts";
@@ -46,8 +48,7 @@ import { formatIsoTime, isRelativeTime } from "../terminal/time.ts";
 import { formatKeyOrValue, escapeControlCharacters } from "../terminal/untrustedText.ts";
 import { openCluster } from "../remote/openCluster.ts";
 
-export interface GetOrRevertOptions {
-  readonly prefix: string;
+export interface GetOrRevertOptions extends KeySelectionOptions {
   readonly at?: string | undefined;
   readonly beforeRevision?: string | undefined;
   readonly keysOnly?: boolean | undefined;
@@ -57,12 +58,9 @@ export interface GetOrRevertOptions {
 }
 
 /** Validates the options, and converts them to those of the agent's `keys` command. */
-function parsePastKeysOptions({
-  prefix,
-  at,
-  beforeRevision,
-}: GetOrRevertOptions): AgentCommandOptions<"keys"> {
-  assertUtf8Prefix(prefix);
+function parsePastKeysOptions(options: GetOrRevertOptions): AgentCommandOptions<"keys"> {
+  const { at, beforeRevision } = options;
+  const selection = parseKeySelection(options);
   const restorePoint = parseRestorePointOptions({ at, beforeRevision });
   if (restorePoint === undefined) {
     throw new UsageError("say when: --at TIME or --before-revision N (see `etcd-cluster history`)");
@@ -70,7 +68,7 @@ function parsePastKeysOptions({
   if (Number(restorePoint.at ?? 0) > Date.now()) {
     throw new UsageError(`--at ${at ?? ""} is in the future; it is ${formatIsoTime(Date.now())}`);
   }
-  return { ...restorePoint, prefix };
+  return { ...restorePoint, ...selection };
 }
 
 async function queryPastKeys(
@@ -120,8 +118,8 @@ export async function runGetCommand(options: GetOrRevertOptions): Promise<number
 }
 
 export async function runRevertCommand(options: GetOrRevertOptions): Promise<number> {
-  const { prefix, onlyMissing = false, json = false } = options;
-  if (prefix === "") {
+  const { at, onlyMissing = false, json = false } = options;
+  if (options.prefix === "") {
     throw new UsageError("--prefix is empty: `etcd-cluster restore` takes all keys back");
   }
   const typed = parsePastKeysOptions(options);
@@ -130,7 +128,9 @@ export async function runRevertCommand(options: GetOrRevertOptions): Promise<num
   const confirmation = confirmByClusterName(options.confirm);
   confirmation.check(cluster);
   const session = new SshSession(stack);
-  const notes = new RevertNotes(stack, options);
+  const selection = parseKeySelection(options);
+  const request = { ...selection, at, beforeRevision: options.beforeRevision, onlyMissing };
+  const notes = new RevertNotes(stack, request);
   const resumed = await notes.findRevertToFinish();
   const wanted = resumed ? { ...typed, at: String(Date.parse(resumed.words.at)) } : typed;
   // Without a prompt, no plan would show the operator that a repeated `--at 10m` has moved on.
@@ -152,10 +152,10 @@ export async function runRevertCommand(options: GetOrRevertOptions): Promise<num
     const fullPlan = await progressReporter.during(
       () => step,
       async () =>
-        planRevertFromLiveKeys(etcd, prefix, past.keys, onlyMissing, (now) => (step = now)),
+        planRevertFromLiveKeys(etcd, selection, past.keys, onlyMissing, (now) => (step = now)),
     );
     const plan = skipKeysChangedSince(fullPlan, resumed?.planRevision ?? Infinity);
-    const goal = `${onlyMissing ? "the missing keys of " : ""}${formatKeyOrValue(Buffer.from(prefix))} as it was at revision ${revision} of generation ${generation}`;
+    const goal = `${describeRevertedKeys(request)} as it was at revision ${revision} of generation ${generation}`;
     const boundary = describeRestoreBoundary(past.boundary, wanted.at, !onlyMissing);
     const hasWrites = plan.writes.length > 0;
     (json ? printProgress : printResult)(
@@ -164,12 +164,12 @@ export async function runRevertCommand(options: GetOrRevertOptions): Promise<num
     if (hasWrites) printProgress(restartCachingClientsAdvice);
     const undoObstacle = explainIrreversibleRevert(plan.writes, plan.present, past);
     const beforeRevision = String(plan.revision + 1n);
-    const undo = undoObstacle ? undefined : formatRevertCommand({ prefix, beforeRevision });
+    const undo = undoObstacle ? undefined : formatRevertCommand({ ...selection, beforeRevision });
     if (hasWrites && undoObstacle) {
       printProgress(`WARNING: another revert cannot undo this one, because ${undoObstacle}`);
     }
     const isConfirmed = !hasWrites || (await confirmation.ask(cluster, "revert"));
-    if (!isConfirmed && isRelativeTime(options.at)) {
+    if (!isConfirmed && isRelativeTime(at)) {
       printProgress(`--at will mean a later time; for the same time: \`${resume}\``);
     }
     if (isConfirmed && hasWrites) await notes.open(Number(plan.revision));
@@ -218,7 +218,7 @@ export async function runRevertCommand(options: GetOrRevertOptions): Promise<num
     if (undo) printProgress(`to undo all of it, also after a second run: ${undo}`);
     return signal ? 128 + constants.signals[signal] : exitCodes.failed;
   } catch (error) {
-    if (isRelativeTime(options.at)) addReportToError(error);
+    if (isRelativeTime(at)) addReportToError(error);
     throw error;
   } finally {
     etcd.close();

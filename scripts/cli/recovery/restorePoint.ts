@@ -1,5 +1,6 @@
 /** Parses and describes a restore point, given by `--at` or `--before-revision`. */
 
+import type { KeySelection } from "../../../components/contract/api/keySelection.ts";
 import type {
   AgentResponse,
   AgentCommandOptions,
@@ -111,6 +112,25 @@ export function assertUtf8Prefix(prefix: string): void {
   if (!prefix.includes("\ufffd")) return;
   throw new UsageError(
     `--prefix ${formatKeyOrValue(Buffer.from(prefix))}: expected UTF-8 text. Use the part before the first binary byte`,
+  );
+}
+
+export interface KeySelectionOptions {
+  readonly prefix?: string | undefined;
+  readonly key?: string | undefined;
+}
+
+/** Parses `--key` or `--prefix`. The command line refuses both, so beside a key is only a default. */
+export function parseKeySelection({ prefix, key }: KeySelectionOptions): KeySelection {
+  if (key === undefined) {
+    if (prefix === undefined) throw new UsageError("say which keys: --key KEY or --prefix PREFIX");
+    assertUtf8Prefix(prefix);
+    return { prefix };
+  }
+  if (key === "") throw new UsageError("--key is empty: etcd has no such key");
+  if (!key.includes("\ufffd")) return { key };
+  throw new UsageError(
+    `--key ${formatKeyOrValue(Buffer.from(key))}: expected UTF-8 text. Use --prefix with the part before the first binary byte`,
   );
 }
 

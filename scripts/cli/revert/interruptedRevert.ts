@@ -3,6 +3,10 @@
 import { createHash } from "node:crypto";
 import { z } from "zod";
 import {
+  getSelectedName,
+  type KeySelection,
+} from "../../../components/contract/api/keySelection.ts";
+import {
   decideRepeatedCommand,
   noteTimeSchema,
   resolveWords,
@@ -11,19 +15,19 @@ import {
 import { isRelativeTime } from "../terminal/time.ts";
 
 /** What a `revert` was asked to do. */
-export interface RevertRequest {
-  readonly prefix: string;
+export type RevertRequest = KeySelection & {
   readonly at?: string | undefined;
   readonly beforeRevision?: string | undefined;
   readonly onlyMissing?: boolean | undefined;
-}
+};
 
 /** The note of a revert to a relative time. Viewers may read it, so it names keys by a hash. */
 export const revertNoteSchema = z.object({
   typedAt: noteTimeSchema,
   words: z.object({
     at: z.iso.datetime(),
-    prefix: z.hash("sha256"),
+    option: z.enum(["prefix", "key"]),
+    nameHash: z.hash("sha256"),
     onlyMissing: z.literal("yes").optional(),
   }),
   /** The length of the text that was hashed. */
@@ -36,21 +40,30 @@ export type RevertNote = z.infer<typeof revertNoteSchema>;
 
 const hashName = (name: string): string => createHash("sha256").update(name).digest("hex");
 
-function buildRevertWords({ prefix, at = "", onlyMissing }: RevertRequest): RevertNote["words"] {
-  return { at, prefix: hashName(prefix), onlyMissing: onlyMissing === true ? "yes" : undefined };
+function buildRevertWords(request: RevertRequest): RevertNote["words"] {
+  return {
+    at: request.at ?? "",
+    option: "key" in request ? "key" : "prefix",
+    nameHash: hashName(getSelectedName(request)),
+    onlyMissing: request.onlyMissing === true ? "yes" : undefined,
+  };
 }
 
 export function buildRevertNote(request: RevertRequest, typedAt: number): RevertNote {
   const words = resolveWords(buildRevertWords(request), typedAt);
-  return { typedAt, words, nameLength: request.prefix.length };
+  return { typedAt, words, nameLength: getSelectedName(request).length };
 }
 
-export const hasSameKeys = (request: RevertRequest, { words }: RevertNote): boolean =>
-  buildRevertWords(request).prefix === words.prefix;
+export function hasSameKeys(request: RevertRequest, { words }: RevertNote): boolean {
+  const { option, nameHash } = buildRevertWords(request);
+  return option === words.option && nameHash === words.nameHash;
+}
 
-/** A hash does not show how its text begins, so any shorter prefix may include the noted keys. */
-function mayShareKeys({ prefix }: RevertRequest, { words, nameLength }: RevertNote): boolean {
-  return prefix.length < nameLength || hashName(prefix.slice(0, nameLength)) === words.prefix;
+function mayShareKeys(selection: KeySelection, { words, nameLength }: RevertNote): boolean {
+  const name = getSelectedName(selection);
+  // A hash does not show how its text begins, so any shorter prefix may include the noted keys.
+  if (name.length < nameLength) return "prefix" in selection;
+  return hashName(words.option === "key" ? name : name.slice(0, nameLength)) === words.nameHash;
 }
 
 /** @param notes the open notes, newest first */

@@ -1,6 +1,11 @@
 /** Reads and writes the live keys for a revert. */
 
 import { Range, type IKeyValue, type IRequestOp } from "etcd3";
+import {
+  createKeyTest,
+  getSelectedName,
+  type KeySelection,
+} from "../../../components/contract/api/keySelection.ts";
 import { mapInBatches } from "../../../components/contract/util/batches.ts";
 import { errorMessage } from "../../../components/contract/util/errorMessage.ts";
 import type { AgentResponse } from "../../../components/contract/api/agentApi.ts";
@@ -44,28 +49,31 @@ export interface LiveRevertPlan extends RevertPlan {
  */
 export async function planRevertFromLiveKeys(
   etcd: FailoverEtcdClient,
-  prefix: string,
+  selection: KeySelection,
   keys: AgentResponse<"keys">["keys"],
   onlyMissing = false,
   show: (step: string) => void = () => undefined,
 ): Promise<LiveRevertPlan> {
   const past = new Map<string, KeyValueAndLease>();
+  const selects = createKeyTest(selection);
   for (const { key, value, ...rest } of keys) {
     const [name, content] = [Buffer.from(key, "base64"), Buffer.from(value, "base64")];
-    // Check the prefix: the keys come from a member's machine, which may be compromised.
-    if (!name.toString("latin1").startsWith(Buffer.from(prefix).toString("latin1"))) {
-      throw new Error("the member has named a key outside of the prefix");
+    // The keys come from a member's machine, which may be compromised.
+    if (!selects(name.toString("latin1"))) {
+      throw new Error("the member has named a key outside of the selection");
     }
     if (!isAgentKey(name))
       past.set(name.toString("latin1"), { value: content.toString("latin1"), ...rest });
   }
   const revision = await etcd.revision();
-  const present = await readLiveKeys(etcd, prefix, revision, past, show).catch((error: unknown) => {
-    if (!isCompactedError(error)) throw error;
-    throw new Error(
-      `etcd compacted its history during the comparison (${errorMessage(error)}): run the command again`,
-    );
-  });
+  const present = await readLiveKeys(etcd, selection, revision, past, show).catch(
+    (error: unknown) => {
+      if (!isCompactedError(error)) throw error;
+      throw new Error(
+        `etcd compacted its history during the comparison (${errorMessage(error)}): run the command again`,
+      );
+    },
+  );
   const compared = onlyMissing ? new Map<string, LiveKeyMetadata>() : present;
   if (onlyMissing) for (const key of present.keys()) past.delete(key);
   const ended = new Set<string>();
@@ -87,12 +95,13 @@ async function hasLeaseEnded(etcd: FailoverEtcdClient, ID: string): Promise<bool
 
 async function readLiveKeys(
   etcd: FailoverEtcdClient,
-  prefix: string,
+  selection: KeySelection,
   revision: bigint,
   past: ReadonlyMap<string, KeyValueAndLease>,
   show: (step: string) => void,
 ): Promise<Map<string, LiveKeyMetadata>> {
-  const { start, end } = Range.prefix(prefix);
+  const name = getSelectedName(selection);
+  const { start, end } = "key" in selection ? new Range(name, `${name}\0`) : Range.prefix(name);
   const present = new Map<string, LiveKeyMetadata>();
   for await (const page of etcd.pages(revision, [{ key: start, range_end: end }])) {
     for (const each of page.filter(({ key }) => !isAgentKey(key))) {
@@ -107,7 +116,7 @@ async function readLiveKeys(
     show(`reading the live keys: ${present.size}`);
     if (present.size > 2 * keysResponseLimits.keys) {
       throw new Error(
-        `more than ${2 * keysResponseLimits.keys} keys begin with ${prefix} now: revert longer prefixes, one after another`,
+        `more than ${2 * keysResponseLimits.keys} keys begin with ${name} now: revert longer prefixes, one after another`,
       );
     }
   }

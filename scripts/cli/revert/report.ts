@@ -1,15 +1,26 @@
 /** Describes a revert: its command, its plan, and the keys that it did not write. */
 
+import { getSelectedName } from "../../../components/contract/api/keySelection.ts";
 import { formatCliCommand } from "../stack/suggestedCommands.ts";
 import { formatKeyOrValue } from "../terminal/untrustedText.ts";
 import type { RevertRequest } from "./interruptedRevert.ts";
 import type { SkippedKey, RevertPlan, RevertWrite } from "./plan.ts";
 
 export function formatRevertCommand(request: RevertRequest): string {
-  const { prefix, at, beforeRevision = "", onlyMissing } = request;
+  const { at, beforeRevision = "", onlyMissing } = request;
+  const [option, name] = ["key" in request ? "--key" : "--prefix", getSelectedName(request)];
+  // As a word of its own, `--` would be taken for the end of the options.
+  const keys = name === "--" ? [`${option}=${name}`] : [option, name];
   const when = at === undefined ? ["--before-revision", beforeRevision] : ["--at", at];
   const flags = onlyMissing === true ? ["--only-missing"] : [];
-  return formatCliCommand("revert", "--prefix", prefix, ...when, ...flags);
+  return formatCliCommand("revert", ...keys, ...when, ...flags);
+}
+
+/** Names the keys that a revert puts back. */
+export function describeRevertedKeys(request: RevertRequest): string {
+  const name = formatKeyOrValue(Buffer.from(getSelectedName(request)));
+  if ("key" in request) return `the key ${name}${request.onlyMissing ? ", if it is missing," : ""}`;
+  return `${request.onlyMissing ? "the missing keys of " : ""}${name}`;
 }
 
 const skipReasonLabels: Readonly<Record<SkippedKey["reason"], string>> = {

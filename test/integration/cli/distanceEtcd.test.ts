@@ -81,7 +81,7 @@ describe("what crosses the link", () => {
       }));
       const past = await Promise.all(keys);
       const revert = async () => {
-        const { writes } = await planRevertFromLiveKeys(etcd, `/${length}/`, past);
+        const { writes } = await planRevertFromLiveKeys(etcd, { prefix: `/${length}/` }, past);
         await applyRevertWrites(etcd, writes, () => undefined);
       };
       traffic.push(await link.countTraffic(revert));
@@ -227,9 +227,15 @@ describe("over a slow link", () => {
       lease: (await alive.client.leaseClient.leaseGrant({ TTL: 600 })).ID,
     }));
     // The first step is shown after the only page has been read, and before the leases are checked.
-    const plan = await planRevertFromLiveKeys(etcd, "/app/", await Promise.all(keys), false, () => {
-      dead.processes.signal(dead.member, "SIGSTOP");
-    }).finally(() => {
+    const plan = await planRevertFromLiveKeys(
+      etcd,
+      { prefix: "/app/" },
+      await Promise.all(keys),
+      false,
+      () => {
+        dead.processes.signal(dead.member, "SIGSTOP");
+      },
+    ).finally(() => {
       dead.processes.signal(dead.member, "SIGCONT");
     });
     assert.equal(plan.writes.length, 3);

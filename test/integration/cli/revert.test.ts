@@ -10,7 +10,7 @@ import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { Etcd3 } from "etcd3";
 import fc from "fast-check";
-import { readKeysUnderPrefix } from "../../../scripts/agent/adapters/datadir/revisions.ts";
+import { readSelectedKeys } from "../../../scripts/agent/adapters/datadir/revisions.ts";
 import { FailoverEtcdClient } from "../../../scripts/cli/migration/failoverClient.ts";
 import { applyRevertWrites, planRevertFromLiveKeys } from "../../../scripts/cli/revert/live.ts";
 import { batchRevertWrites, type RevertWrite } from "../../../scripts/cli/revert/plan.ts";
@@ -58,7 +58,7 @@ async function stored(): Promise<Model> {
 async function snapshot(): Promise<Keys> {
   const file = join(folder, "past.db");
   await processes.etcdctl(member, "snapshot", "save", file);
-  return readKeysUnderPrefix(file, "/app/");
+  return readSelectedKeys(file, (key) => key.startsWith("/app/"));
 }
 
 const key = fc.constantFrom(
@@ -147,7 +147,7 @@ test("the prefix is as it was, except for ended leases and what clients change m
       const [past, keys] = [new Map(clients.keys), await snapshot()];
       await clients.act(second);
       const planned = new Map(clients.keys);
-      const plan = await planRevertFromLiveKeys(etcd, "/app/", keys);
+      const plan = await planRevertFromLiveKeys(etcd, { prefix: "/app/" }, keys);
       clients.touched.clear();
       await clients.act(meanwhile.slice(0, 3));
       const { leftAlone: late, deleted } = await applyRevertWrites(
@@ -207,7 +207,7 @@ for (const when of ["before", "after"]) {
     await put("/app/overwritten", "0");
     await put("/app/taken", fresh);
     if (when === "before") await client.leaseClient.leaseRevoke({ ID: old });
-    const plan = await planRevertFromLiveKeys(etcd, "/app/", past);
+    const plan = await planRevertFromLiveKeys(etcd, { prefix: "/app/" }, past);
     if (when === "after") await client.leaseClient.leaseRevoke({ ID: old });
     const { leftAlone, deleted } = await applyRevertWrites(etcd, plan.writes, () => undefined);
     assert.deepEqual(
@@ -227,11 +227,14 @@ for (const when of ["before", "after"]) {
   });
 }
 
-test("the agents' own keys are never reverted, and a key outside of the prefix is refused", async () => {
+test("the agents' own keys are never reverted, and a key outside of the selection is refused", async () => {
   await client.put("etcd-cluster/turn").value("m1");
-  assert.deepEqual((await planRevertFromLiveKeys(etcd, "etcd", [])).writes, []);
+  assert.deepEqual((await planRevertFromLiveKeys(etcd, { prefix: "etcd" }, [])).writes, []);
   const outside = { key: Buffer.from("/b").toString("base64"), value: "", lease: "0" };
-  await assert.rejects(planRevertFromLiveKeys(etcd, "/a", [outside]), /outside of the prefix/);
+  await assert.rejects(
+    planRevertFromLiveKeys(etcd, { prefix: "/a" }, [outside]),
+    /outside of the selection/,
+  );
 });
 
 const writeOf = (name: string, size = 1): RevertWrite => ({
@@ -243,7 +246,7 @@ const writeOf = (name: string, size = 1): RevertWrite => ({
 
 test("a comparison keeps no live values", async () => {
   await client.put("/junk/a").value("x".repeat(100_000));
-  const { writes, present } = await planRevertFromLiveKeys(etcd, "/junk/", []);
+  const { writes, present } = await planRevertFromLiveKeys(etcd, { prefix: "/junk/" }, []);
   assert.equal(writes.length, 1);
   assert.ok(JSON.stringify([writes, [...present]]).length < 300);
 });
@@ -284,7 +287,7 @@ for (const [form, formatName] of Object.entries(lockKeyNames)) {
     }
     const past = await snapshot();
     await client.delete().prefix("/app/vote/");
-    const { writes } = await planRevertFromLiveKeys(etcd, "/app/", past, true);
+    const { writes } = await planRevertFromLiveKeys(etcd, { prefix: "/app/" }, past, true);
     assert.deepEqual(await applyRevertWrites(etcd, writes, () => undefined), {
       leftAlone: [],
       deleted: [],

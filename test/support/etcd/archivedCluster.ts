@@ -39,7 +39,7 @@ import { prepareTlsListener } from "./tlsFlags.ts";
 import { shippedCommand } from "../shippedCommand.ts";
 
 /** Options that the agents of the first releases refuse. */
-const newerOptions = ["--since", "--until", "--encoding", "--plan"];
+const newerOptions = ["--since", "--until", "--encoding", "--plan", "--key"];
 
 const callerIdentity =
   "<GetCallerIdentityResponse><GetCallerIdentityResult><Account>123456789012</Account><Arn>arn:aws:iam::123456789012:user/ada</Arn></GetCallerIdentityResult></GetCallerIdentityResponse>";

@@ -1,5 +1,6 @@
 /** Reads changes of keys from a database file. */
 
+import type { KeyTest } from "../../../../components/contract/api/keySelection.ts";
 import type { StoredKeyChange, RevisionChanges } from "../../cluster/keyHistory.ts";
 import { BboltReader, type BboltBucket } from "./bbolt.ts";
 import { parseRevisionKey } from "./database.ts";
@@ -90,20 +91,20 @@ export function encodeRevisionKey(revision: bigint): Buffer {
 }
 
 /**
- * Reads the keys under a prefix (a Latin-1 byte string) at a revision that is not compacted.
- * Refuses if they do not fit into one answer.
+ * Reads the selected keys at a revision that is not compacted. Refuses if they do not fit into one
+ * answer.
  *
  * @param overlay another database, with the revisions that follow this one's
  */
-export async function readKeysUnderPrefix(
+export async function readSelectedKeys(
   file: string,
-  prefix: string,
+  selects: KeyTest,
   upTo = Infinity,
   overlay?: { readonly file: string; readonly after: number },
 ): Promise<AgentResponse<"keys">["keys"]> {
   return BboltReader.with(file, async (base) =>
     BboltReader.with(overlay?.file ?? file, async (later) =>
-      collectNewestValues(prefix, upTo, [
+      collectNewestValues(selects, upTo, [
         { bucket: await base.bucket("key"), after: 0 },
         ...(overlay ? [{ bucket: await later.bucket("key"), after: overlay.after }] : []),
       ]),
@@ -112,7 +113,7 @@ export async function readKeysUnderPrefix(
 }
 
 async function collectNewestValues(
-  prefix: string,
+  selects: KeyTest,
   upTo: number,
   ranges: readonly { readonly bucket: BboltBucket | undefined; readonly after: number }[],
 ): Promise<AgentResponse<"keys">["keys"]> {
@@ -125,7 +126,7 @@ async function collectNewestValues(
       if (Number(parseRevisionKey(item.key)) > upTo) break;
       const { key, value } = parseKeyValue(item.value, false);
       // A restore marks its raised revision with an entry that has no key.
-      if (key === "" || !key.startsWith(prefix)) continue;
+      if (key === "" || !selects(key)) continue;
       bytes -= newest.get(key)?.bytes ?? 0;
       newest.delete(key);
       if (item.key.length === tombstoneKeyBytes) continue;

@@ -1,6 +1,6 @@
 /** Defines the commands for key history, backups, restores and migrations. */
 
-import type { Command } from "commander";
+import { InvalidArgumentError, Option, type Command } from "commander";
 import type { BackupCreateOptions } from "../../commands/backupCreate.ts";
 import type { BackupDownloadOptions } from "../../commands/backupDownload.ts";
 import type { HistoryCommandOptions } from "../../commands/history.ts";
@@ -22,6 +22,14 @@ import {
   addClusterOptions,
 } from "../define.ts";
 
+const createKeyOption = (): Option =>
+  new Option("--key <key>", "exactly this key, in place of --prefix")
+    .conflicts("prefix")
+    .argParser((key, earlier: string | undefined) => {
+      if (earlier === undefined) return key;
+      throw new InvalidArgumentError("Give --key only once.");
+    });
+
 export function addDataCommands(program: Command): void {
   defineClusterCommand(program, "history", {
     readOnly: true,
@@ -31,6 +39,7 @@ export function addDataCommands(program: Command): void {
     examples: ["history --prefix /app --since 2h"],
   })
     .option("--prefix <prefix>", "only keys with this prefix", "")
+    .addOption(createKeyOption())
     .addOption(createTimeOption("--since", "start of the period").default("1h"))
     .addOption(createTimeOption("--until", "end of the period"))
     .option("--each-key", "one row for each key, not for each request")
@@ -117,7 +126,8 @@ export function addDataCommands(program: Command): void {
 function addGetAndRevertCommands(program: Command): void {
   const addRestorePointOptions = (command: Command): Command =>
     command
-      .requiredOption("--prefix <prefix>", "select the keys with this prefix")
+      .option("--prefix <prefix>", "select the keys with this prefix")
+      .addOption(createKeyOption())
       .addOption(createTimeOption("--at", "use the state after the changes at this time"))
       .option("--before-revision <n>", "use the state just before this revision")
       .addOption(createJsonOption());
@@ -125,7 +135,7 @@ function addGetAndRevertCommands(program: Command): void {
     defineClusterCommand(program, "get", {
       summary: "show keys as they were at an earlier time or revision",
       description:
-        "Prints the keys under a prefix and their values as they were at a restore point, from the log archive; with --json in base64. At most 100,000 keys and 32 MiB.",
+        "Prints one key or the keys under a prefix, with their values, as they were at a restore point, from the log archive; with --json in base64. At most 100,000 keys and 32 MiB.",
       examples: ["get --prefix /app --at 2026-12-17T15:03:10Z"],
     }),
   )
@@ -137,10 +147,10 @@ function addGetAndRevertCommands(program: Command): void {
     );
   addRestorePointOptions(
     defineClusterCommand(program, "revert", {
-      summary: "revert the keys under a prefix, while the cluster serves",
+      summary: "revert one key or the keys under a prefix, while the cluster serves",
       description:
-        "Shows what it would create, change and delete under a prefix, asks for confirmation, and makes these writes like any client. All other keys stay. A key that a client changes meanwhile is left alone, and so is one whose lease has expired. It prints the command that undoes it, or warns before it asks that there is none. If it stops early, it lists what is left and how to finish. Typed again after an interruption, a relative --at finishes the first revert or is refused.",
-      examples: ["revert --prefix /app --before-revision 4711"],
+        "Shows what it would create, change and delete, asks for confirmation, and makes these writes like any client. All other keys stay. A key that a client changes meanwhile is left alone, and so is one whose lease has expired. It prints the command that undoes it, or warns before it asks that there is none. If it stops early, it lists what is left and how to finish. Typed again after an interruption, a relative --at finishes the first revert or is refused.",
+      examples: ["revert --prefix /app --before-revision 4711", "revert --key /app/limit --at 10m"],
     }),
   )
     .option("--only-missing", "only recreate deleted keys; change and delete nothing")
