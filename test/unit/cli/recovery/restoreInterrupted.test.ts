@@ -186,10 +186,18 @@ test("a note of release 0.5.0 is understood", python, async () => {
 });
 
 for (const [obstacle, arrange, cause] of [
-  ["without the bucket", () => member.denyBucket(), /cannot be asked/],
+  [
+    "without the bucket",
+    () => {
+      member.denyBucket();
+    },
+    /cannot be asked/,
+  ],
   [
     "with a damaged note",
-    () => member.editNotes((text) => text.slice(0, 20)),
+    () => {
+      member.editNotes((text) => text.slice(0, 20));
+    },
     /\.restores\/\d+-\w+\.json is damaged/,
   ],
 ] as const) {
