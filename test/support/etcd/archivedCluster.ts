@@ -200,7 +200,9 @@ export async function startArchivedCluster(version?: EtcdVersion) {
   };
   const machine = createServer((request, response) => {
     void text(request)
-      .then(async (packed) => answer(JSON.parse(atob(packed)) as string[]))
+      .then(async (packed) =>
+        answer(JSON.parse(Buffer.from(packed, "base64").toString()) as string[]),
+      )
       .catch((error: unknown) => [1, String(error)])
       .then((outcome) => response.end(JSON.stringify(outcome)));
   });
