@@ -242,7 +242,7 @@ function addMigrateCommands(parent: Command): void {
   };
   const lowerRevisions = {
     in: "from a running etcd: do not raise the cluster's revisions",
-    out: "move Kubernetes' keys although their revisions become lower",
+    out: "move although the other etcd's revisions are not above the cluster's",
   };
   for (const direction of ["in", "out"] as const) {
     commands[direction]
