@@ -23,11 +23,7 @@ import {
   planRevertFromLiveKeys,
   type RevertWriteResult,
 } from "../revert/live.ts";
-import {
-  explainIrreversibleRevert,
-  skipKeysChangedSince,
-  type RevertWrite,
-} from "../revert/plan.ts";
+import { explainIrreversibleRevert, type RevertWrite } from "../revert/plan.ts";
 import {
   describeLateDeletes,
   describeSkippedKeys,
@@ -35,12 +31,13 @@ import {
   describeRevertPlan,
   formatRevertCommand,
 } from "../revert/report.ts";
+import { describeLaterChanges } from "../revert/laterChanges.ts";
 import { RevertNotes } from "../revert/revertNotes.ts";
 import { getClusterName, readStackOutputs, type ClusterStackOutputs } from "../stack/outputs.ts";
 import { pickFollowerOrAny } from "../status/members.ts";
 import { confirmByClusterName } from "../stack/confirmation.ts";
 import { restartCachingClientsAdvice } from "../terminal/advice.ts";
-import { UsageError } from "../terminal/errors.ts";
+import { CommandRefusedError, UsageError } from "../terminal/errors.ts";
 import { exitCodes, printResult, printJson, printProgress } from "../terminal/output.ts";
 import { progressReporter } from "../terminal/progress.ts";
 import { addReportToError, setInterruptionReport } from "../terminal/interruption.ts";
@@ -149,12 +146,17 @@ export async function runRevertCommand(options: GetOrRevertOptions): Promise<num
   const etcd = new FailoverEtcdClient(access, interruption.signal);
   try {
     let step = "reading the live keys";
-    const fullPlan = await progressReporter.during(
+    const plan = await progressReporter.during(
       () => step,
       async () =>
         planRevertFromLiveKeys(etcd, selection, past.keys, onlyMissing, (now) => (step = now)),
     );
-    const plan = skipKeysChangedSince(fullPlan, resumed?.planRevision ?? Infinity);
+    const firstRevision = BigInt(resumed?.planRevision ?? plan.revision);
+    const changes = await progressReporter.during(
+      "looking for changes since the first run",
+      async () => resumed && describeLaterChanges(etcd, plan, firstRevision),
+    );
+    if (resumed && changes !== undefined) throw notes.buildRefusal(resumed, changes);
     const goal = `${describeRevertedKeys(request)} as it was at revision ${revision} of generation ${generation}`;
     const boundary = describeRestoreBoundary(past.boundary, wanted.at, !onlyMissing);
     const hasWrites = plan.writes.length > 0;
@@ -163,7 +165,7 @@ export async function runRevertCommand(options: GetOrRevertOptions): Promise<num
     );
     if (hasWrites) printProgress(restartCachingClientsAdvice);
     const undoObstacle = explainIrreversibleRevert(plan.writes, plan.present, past);
-    const beforeRevision = String(plan.revision + 1n);
+    const beforeRevision = String(firstRevision + 1n);
     const undo = undoObstacle ? undefined : formatRevertCommand({ ...selection, beforeRevision });
     if (hasWrites && undoObstacle) {
       printProgress(`WARNING: another revert cannot undo this one, because ${undoObstacle}`);
@@ -218,7 +220,7 @@ export async function runRevertCommand(options: GetOrRevertOptions): Promise<num
     if (undo) printProgress(`to undo all of it, also after a second run: ${undo}`);
     return signal ? 128 + constants.signals[signal] : exitCodes.failed;
   } catch (error) {
-    if (isRelativeTime(at)) addReportToError(error);
+    if (isRelativeTime(at) && !(error instanceof CommandRefusedError)) addReportToError(error);
     throw error;
   } finally {
     etcd.close();

@@ -4,9 +4,7 @@ import { isAgentKey, isCompactedError, type FailoverEtcdClient } from "./failove
 import { formatKeySample } from "./format.ts";
 import type { LeaseGrantLog } from "./leases.ts";
 import { migrationMarkerKey } from "./marker.ts";
-import { AllKeysWatch, type WatchedRevision } from "./watch.ts";
-
-const maxWatchSilenceMs = 60_000;
+import { readRevisions, type WatchedRevision } from "./watch.ts";
 
 export interface UncheckedRevisions {
   readonly after: bigint;
@@ -91,27 +89,12 @@ async function classifyRevisions(
 
 async function searchHistory(
   etcd: FailoverEtcdClient,
-  { after, upTo }: UncheckedRevisions,
+  revisions: UncheckedRevisions,
 ): Promise<ForeignRevision[]> {
-  // This read fails after a compaction at the watch's first revision, whose deletions may be gone.
-  await etcd.readKeys([migrationMarkerKey], after);
-  const watch = new AllKeysWatch(etcd, after, { readsDeletedKeys: true });
   const found: ForeignRevision[] = [];
-  try {
-    for (let at = after, lastEventAt = performance.now(); at < upTo;) {
-      for (const commit of await watch.next(200)) {
-        [at, lastEventAt] = [commit.revision, performance.now()];
-        const foreign = at <= upTo ? parseForeignRevision(commit) : undefined;
-        if (foreign !== undefined) found.push(foreign);
-      }
-      if (performance.now() - lastEventAt > maxWatchSilenceMs) {
-        throw new Error(
-          `the new etcd's watch reports no change after revision ${at}, although it is at ${upTo}: run this again`,
-        );
-      }
-    }
-  } finally {
-    watch.close();
+  for await (const commit of readRevisions(etcd, revisions, { readsDeletedKeys: true })) {
+    const foreign = parseForeignRevision(commit);
+    if (foreign !== undefined) found.push(foreign);
   }
   return found;
 }

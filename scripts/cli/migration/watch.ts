@@ -188,3 +188,31 @@ function createWatchCancelError({ compact_revision, cancel_reason }: IWatchRespo
     ? new Error(`the watch was refused: ${cancel_reason}`)
     : new Error(`the history up to revision ${compact_revision} has been compacted`);
 }
+
+const maxWatchSilenceMs = 60_000;
+
+/** Reads the changes of past revisions. Throws etcd's error if any of them may be compacted. */
+export async function* readRevisions(
+  etcd: FailoverEtcdClient,
+  { after, upTo }: { readonly after: bigint; readonly upTo: bigint },
+  options: { readonly readsDeletedKeys?: boolean } = {},
+): AsyncGenerator<WatchedRevision> {
+  // This read fails after a compaction at the watch's first revision, whose deletions may be gone.
+  await etcd.readKeys([allKeysBound], after);
+  const watch = new AllKeysWatch(etcd, after, options);
+  try {
+    for (let at = after, lastEventAt = performance.now(); at < upTo;) {
+      for (const commit of await watch.next(200)) {
+        [at, lastEventAt] = [commit.revision, performance.now()];
+        if (at <= upTo) yield commit;
+      }
+      if (performance.now() - lastEventAt > maxWatchSilenceMs) {
+        throw new Error(
+          `etcd's watch reports no change after revision ${at}, although it is at ${upTo}: run this again`,
+        );
+      }
+    }
+  } finally {
+    watch.close();
+  }
+}

@@ -75,7 +75,7 @@ export class RestoreNotes {
     const found = await this.#readOpenNotes().catch((error: unknown) => {
       // The members recognise a repeated restore by themselves if its data cannot have changed.
       const canChange = isRelative || from !== undefined || isVolumeCopy(copy);
-      if (!canChange || again === true || generation === 1) return undefined;
+      if (!canChange || (again === true && !isRelative) || generation === 1) return undefined;
       throw new CommandRefusedError(
         `nothing was changed: this may repeat an interrupted restore, and the bucket cannot be asked (${errorMessage(error)}). If it does not: ${this.formatCommand("--again")}`,
         { cause: error },

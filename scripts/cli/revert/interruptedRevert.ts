@@ -59,6 +59,14 @@ export function hasSameKeys(request: RevertRequest, { words }: RevertNote): bool
   return option === words.option && nameHash === words.nameHash;
 }
 
+/** A revert of only the missing keys leaves a whole one unfinished, even if it writes nothing. */
+export function isNoteSettledBy(request: RevertRequest, note: RevertNote): boolean {
+  return (
+    hasSameKeys(request, note) &&
+    (request.onlyMissing !== true || note.words.onlyMissing !== undefined)
+  );
+}
+
 function mayShareKeys(selection: KeySelection, { words, nameLength }: RevertNote): boolean {
   const name = getSelectedName(selection);
   // A hash does not show how its text begins, so any shorter prefix may include the noted keys.
@@ -72,12 +80,12 @@ export function decideRepeatedRevert(
   typedAt: number,
   notes: readonly RevertNote[],
 ): RepeatDecision<RevertNote> {
-  const isRelative = isRelativeTime(request.at);
-  const decision = decideRepeatedCommand(
-    { words: buildRevertWords(request), typedAt, isRelative },
-    notes.filter((note) => mayShareKeys(request, note)),
-    ({ planRevision }) => (planRevision === undefined ? "none" : "begun"),
-  );
   // An absolute time cannot have moved past the damage, and is the remedy of every refusal.
-  return decision.kind === "refuse" && !isRelative ? { kind: "new" } : decision;
+  if (!isRelativeTime(request.at)) return { kind: "new" };
+  return decideRepeatedCommand(
+    { words: buildRevertWords(request), typedAt, isRelative: true },
+    notes.filter((note) => mayShareKeys(request, note)),
+    // Even if the noted run has written nothing, the run to its absolute time may have since.
+    ({ planRevision }) => (planRevision === undefined ? "superseded" : "begun"),
+  );
 }

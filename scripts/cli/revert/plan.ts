@@ -80,19 +80,6 @@ export function planRevert(
   return { writes, leftAlone };
 }
 
-/**
- * Leaves alone the keys that were written after a revision, as the interrupted run that planned at
- * that revision would have. The keys that it wrote itself need no write, and so are in no plan.
- */
-export function skipKeysChangedSince<Plan extends RevertPlan>(plan: Plan, revision: number): Plan {
-  const isChanged = ({ seen }: RevertWrite): boolean => Number(seen) > revision;
-  const changed = plan.writes
-    .filter(isChanged)
-    .map(({ key }): SkippedKey => ({ key, reason: "changedMeanwhile" }));
-  const writes = plan.writes.filter((write) => !isChanged(write));
-  return { ...plan, writes, leftAlone: [...plan.leftAlone, ...changed] };
-}
-
 /** Bytes in a write request in addition to its key and value: framing and the user's name. */
 const requestOverheadBytes = 128;
 

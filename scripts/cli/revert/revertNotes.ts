@@ -12,6 +12,7 @@ import {
   buildRevertNote,
   decideRepeatedRevert,
   hasSameKeys,
+  isNoteSettledBy,
   revertNoteSchema,
   type RevertNote,
   type RevertRequest,
@@ -49,7 +50,8 @@ export class RevertNotes {
     const decision = decideRepeatedRevert(this.#request, processStartedAt, notes);
     if (decision.kind === "new") return undefined;
     const { note } = decision;
-    if (decision.kind === "refuse") throw new CommandRefusedError(this.#describeRefusal(note));
+    if (decision.kind === "refuse")
+      throw this.buildRefusal(note, "this one may change the same keys to another time");
     printProgress(
       `finishing the revert that was typed at ${formatIsoTime(note.typedAt)}, when --at was ${note.words.at}`,
     );
@@ -57,17 +59,23 @@ export class RevertNotes {
     return note;
   }
 
-  #describeRefusal(note: RevertNote): string {
+  /** Builds the refusal of words that may mean the noted revert, or a new one. */
+  buildRefusal(note: RevertNote, reason: string): CommandRefusedError {
     const { at, onlyMissing } = note.words;
     const noted = { ...this.#request, at, onlyMissing: onlyMissing !== undefined };
     const finish = hasSameKeys(this.#request, note)
       ? `\`${formatRevertCommand(noted)}\``
       : `type it again with --at ${at}`;
-    return [
-      `nothing was changed: the revert that was typed at ${formatIsoTime(note.typedAt)} has not finished, and this one may change the same keys to another time`,
+    const anew = formatRevertCommand({
+      ...this.#request,
+      ...resolveWords({ at: this.#request.at }, processStartedAt),
+    });
+    const lines = [
+      `nothing was changed: the revert that was typed at ${formatIsoTime(note.typedAt)} has not finished, and ${reason}`,
       `to finish that revert: ${finish}`,
-      `to revert anew, which may undo it: \`${this.formatCommand()}\``,
-    ].join("\n  ");
+      `to revert anew, which may undo it: \`${anew}\``,
+    ];
+    return new CommandRefusedError(lines.join("\n  "));
   }
 
   /** Stores this run's note, if its time is relative. `planRevision` says that it begins to write. */
@@ -85,9 +93,11 @@ export class RevertNotes {
     await this.#store.closeOwnNote();
   }
 
-  /** Closes the notes about the same keys, once the printed result is delivered. */
+  /** Closes the notes that this revert has finished or replaced, once the printed result is delivered. */
   async close(): Promise<void> {
     if (!(await isResultDelivered())) return;
-    await this.#store.closeNotes((note) => note !== undefined && hasSameKeys(this.#request, note));
+    await this.#store.closeNotes(
+      (note) => note !== undefined && isNoteSettledBy(this.#request, note),
+    );
   }
 }

@@ -78,20 +78,47 @@ const lastLines = (text: string, count: number) => text.split("\n").slice(-count
 const formatCommand = (prefix: string, time: number): string =>
   `\`etcd-cluster revert --prefix ${prefix} --at ${formatTime(time)}\``;
 
-test("the same words finish the first run, and keep what clients have written since", async () => {
+test("the same words finish the first run, and print the command that undoes both", async () => {
   const { bad } = await interruptRevert("/a/");
-  await cluster.put("/a/000", "newer");
-  await cluster.put("/a/added", "newer");
-  const { exitCode, stdout } = await revert("--prefix /a/ --at 1h", bad + hourMs);
+  await cluster.put("/elsewhere", "newer");
+  const { exitCode, stdout, stderr } = await revert("--prefix /a/ --at 1h", bad + hourMs);
   const values = (await cluster.read("/a/")).map(({ value }) => value.toString());
-  assert.deepEqual(values, ["newer", ...Array<string>(249).fill("good"), "newer"]);
-  assert.deepEqual(lastLines(stdout, 4), [
-    "left alone, because a client has changed them meanwhile: 2",
-    "  /a/000",
-    "  /a/added",
-    "reverted 50 keys",
-  ]);
-  assert.deepEqual([exitCode, listOpenNotes()], [0, []]);
+  assert.deepEqual(values, Array<string>(250).fill("good"));
+  assert.deepEqual(
+    [exitCode, lastLines(stdout, 1), listOpenNotes()],
+    [0, ["reverted 50 keys"], []],
+  );
+  await cluster.uploaded();
+  await revert(/to undo this: etcd-cluster revert (.*)/.exec(stderr)?.[1] ?? assert.fail(stderr));
+  assert.equal(await countKeys("/a/"), 0);
+});
+
+for (const [prefix, act, reason, keys] of [
+  ["/put/", () => cluster.put("/put/000", "newer"), "a client has changed 1 key", 200],
+  ["/del/", () => cluster.client.delete().key("/del/000"), "a client has changed 1 key", 199],
+  ["/all/", () => cluster.client.delete().prefix("/all/"), "a client has changed 200 keys", 0],
+] as const) {
+  test(`the same words are refused after a client's change: ${prefix}`, async () => {
+    const { good, bad } = await interruptRevert(prefix);
+    await act();
+    const { exitCode, stderr } = await revert(`--prefix ${prefix} --at 1h`, bad + hourMs);
+    assert.ok(stderr.includes(`has not finished, and ${reason}`), stderr);
+    assert.deepEqual(lastLines(stderr, 2), [
+      `  to finish that revert: ${formatCommand(prefix, good)}`,
+      `  to revert anew, which may undo it: ${formatCommand(prefix, bad)}`,
+    ]);
+    assert.deepEqual([exitCode, await countKeys(prefix)], [1, keys]);
+    await revert(`--prefix ${prefix} --at ${formatTime(good)}`);
+    assert.deepEqual([await countKeys(prefix), listOpenNotes()], [250, []]);
+  });
+}
+
+test("a revert of only the missing keys leaves the note open", async () => {
+  const { bad } = await interruptRevert("/m/");
+  const other = await revert(`--prefix /m/ --at ${formatTime(bad)} --only-missing`);
+  assert.deepEqual(lastLines(other.stdout, 1), ["nothing to revert"]);
+  const { exitCode } = await revert("--prefix /m/ --at 1h", bad + hourMs);
+  assert.deepEqual([exitCode, await countKeys("/m/")], [0, 250]);
 });
 
 test("a relative time that may undo the first run is refused, and others are not", async () => {
@@ -146,4 +173,13 @@ test("a note that cannot be read or stored refuses a relative time only", async 
 test("a time that the member refuses leaves no note open", async () => {
   const { exitCode } = await revert("--prefix /e/ --at 1w");
   assert.deepEqual([exitCode, listOpenNotes()], [1, []]);
+});
+
+test("the same words are refused after a compaction, as a restore makes one", async () => {
+  const { bad } = await interruptRevert("/f/");
+  const { header } = await cluster.client.put("/clock").value("");
+  await cluster.client.kv.compact({ revision: header.revision });
+  const { exitCode, stderr } = await revert("--prefix /f/ --at 1h", bad + hourMs);
+  assert.match(stderr, /has not finished, and a compaction or a restore hides/);
+  assert.deepEqual([exitCode, await countKeys("/f/")], [1, 200]);
 });

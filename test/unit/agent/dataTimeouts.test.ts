@@ -29,7 +29,8 @@ jest.mock("../../../components/contract/util/retry.ts", () => ({
 }));
 jest.mock("../../../scripts/agent/adapters/etcd/sandbox.ts", () => ({
   ...jest.requireActual<object>("../../../scripts/agent/adapters/etcd/sandbox.ts"),
-  withSandboxedEtcd: (_options: object, use: () => Promise<unknown>) => use(),
+  withSandboxedEtcd: (_options: object, use: (signal: AbortSignal) => Promise<unknown>) =>
+    use(new AbortController().signal),
 }));
 jest.mock("../../../scripts/agent/rollout/operatorRequests.ts", () => ({
   restartMember: () => ({}),

@@ -204,7 +204,7 @@ for (const [obstacle, arrange, cause] of [
   test(`${obstacle}, only words that may mean other data by now are refused`, python, async () => {
     await interrupt("--at 1m --confirm dev", "verify", "SIGKILL");
     arrange();
-    for (const words of ["--at 1m", "--copy m1"]) {
+    for (const words of ["--at 1m", "--at 1m --again", "--copy m1"]) {
       const { exitCode, stderr } = await start(`${words} --confirm dev`);
       assert.match(stderr, /nothing was changed: this may repeat an interrupted restore.* --again/);
       assert.match(stderr, cause);

@@ -14,7 +14,7 @@ const [prefix, key] = [{ prefix: "/a/b" }, { key: "/a/b" }];
 for (const [title, first, second, hours, expected] of [
   ["the same prefix", prefix, prefix, 1, "finish"],
   ["the same key", key, key, 1, "finish"],
-  ["the printed time", key, { ...key, at }, 1, "finish"],
+  ["the printed time", key, { ...key, at }, 1, "new"],
   ["without --only-missing", { ...prefix, onlyMissing: true }, prefix, 1, "begun"],
   ["the key as a prefix", key, prefix, 1, "begun"],
   ["a key under the prefix", prefix, { key: "/a/bc" }, 1, "begun"],
@@ -32,3 +32,12 @@ for (const [title, first, second, hours, expected] of [
     assert.equal("why" in decision ? decision.why : decision.kind, expected);
   });
 }
+
+test("a run that had not begun to write refuses the same words at any time", () => {
+  const request = { at: "1m", ...prefix };
+  const note = buildRevertNote(request, typedAt);
+  const kinds = [1, 13].map(
+    (hours) => decideRepeatedRevert(request, typedAt + hours * 3_600_000, [note]).kind,
+  );
+  assert.deepEqual(kinds, ["refuse", "refuse"]);
+});
