@@ -4,9 +4,13 @@
  * that time holds whatever happens to the connection or the member's machine afterwards.
  */
 
-import { spawn, type ChildProcess } from "node:child_process";
+import { spawn, type ChildProcess, type ChildProcessByStdio } from "node:child_process";
+import { randomUUID } from "node:crypto";
 import { once } from "node:events";
-import { constants } from "node:os";
+import { closeSync, openSync, unlinkSync } from "node:fs";
+import { constants, tmpdir } from "node:os";
+import { join } from "node:path";
+import type { Readable, Writable } from "node:stream";
 import { text as readText } from "node:stream/consumers";
 import { z } from "zod";
 import { readRemoteProgram } from "../terminal/installation.ts";
@@ -35,6 +39,9 @@ const safetyMarginMs = 2000;
 
 /** A program that still runs this long after Ctrl-C is named. */
 const interruptNoticeMs = 1000;
+
+/** The program's descriptor of the marker file, above those that scripts and shells choose. */
+const markerDescriptor = 100;
 
 const lockMessageSchema = z.discriminatedUnion("kind", [
   z.object({ kind: z.literal("acquired"), key: z.string(), revision: z.string() }),
@@ -69,6 +76,14 @@ export function buildLockArguments(call: EtcdctlInvocation): string[] {
   return [...call.args.toSpliced(call.args.indexOf("--"), 0, ttl), ...standIn];
 }
 
+/** Opens a nameless file. The program's children inherit it, and the guard finds them by it. */
+function openMarkerFile(): number {
+  const path = join(tmpdir(), `etcd-lock-${randomUUID()}`);
+  const descriptor = openSync(path, "wx", 0o600);
+  unlinkSync(path);
+  return descriptor;
+}
+
 /** The connection to hold-lock.py. */
 export interface LockChannel {
   readonly host: string;
@@ -84,6 +99,7 @@ export type LockedProgramState = "waiting" | "running" | { readonly exitCode: nu
 export class LockedProgram {
   readonly #argv: readonly string[];
   readonly #channel: LockChannel;
+  readonly #markerFile = openMarkerFile();
   #env: Record<string, string> | undefined;
   #probes: NodeJS.Timeout | undefined;
   #acquiredAt = 0;
@@ -196,7 +212,8 @@ export class LockedProgram {
     guard.stdin?.write(`until ${time}\n`);
     if (!isFirst) return;
     const [file = "", ...args] = this.#argv;
-    const stdio = ["ignore", "inherit", "inherit"] as const;
+    const unused = Array<"ignore">(markerDescriptor - 3).fill("ignore");
+    const stdio = ["ignore", "inherit", "inherit", ...unused, this.#markerFile] as const;
     const reportStartFailure = (error: unknown): void => {
       const { code } = error as NodeJS.ErrnoException;
       printProgress(`${file} cannot be started on this machine: ${code}`);
@@ -209,6 +226,8 @@ export class LockedProgram {
       // Node emits only the commonest errors, and throws the others.
       reportStartFailure(error);
       return;
+    } finally {
+      closeSync(this.#markerFile);
     }
     if (child.pid !== undefined) guard.stdin?.write(`pid ${child.pid}\n`);
     child.unref();
@@ -229,11 +248,13 @@ export class LockedProgram {
   /** The guard alone decides whether all has ended under the lock, and then prints the code. */
   #startGuard(key: string): ChildProcess {
     const [name = ""] = this.#argv;
-    const args = ["-e", readRemoteProgram("guard-program.cjs"), "--", name, key, `${graceMs}`];
+    const guardArgs = [name, key, `${markerDescriptor}`, `${graceMs}`];
+    const args = ["-e", readRemoteProgram("guard-program.cjs"), "--", ...guardArgs];
+    // Node's types know which streams exist only for three descriptors.
     const guard = spawn(process.execPath, args, {
-      stdio: ["pipe", "pipe", "inherit"],
+      stdio: ["pipe", "pipe", "inherit", this.#markerFile],
       detached: true,
-    });
+    }) as ChildProcessByStdio<Writable, Readable, null>;
     guard.stdin.on("error", () => undefined);
     this.#guarded = Promise.all([readText(guard.stdout), once(guard, "exit")]).then(([code]) => {
       if (code === "") this.#reportEnded(guard.exitCode === 0);

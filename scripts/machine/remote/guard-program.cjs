@@ -2,15 +2,18 @@
 // its children. It is a process of its own, so that it acts even if the command is killed or
 // stopped. Input lines: `pid N`; `until TIME`, when to end the program; `done CODE`, when it has
 // ended by itself, to wait for its children; `end CODE REASON`, to end whatever still runs. The
-// code is printed, which unlocks, only if all has ended under the lock.
+// code is printed, which unlocks, only if all has ended under the lock. Descriptor 3 is the marker
+// file, which the program and its children inherit too.
 const { execFileSync } = require("child_process");
 const fs = require("fs");
 const { setTimeout: sleep } = require("timers/promises");
-const [name, key, graceMs] = process.argv.slice(1);
+const [name, key, markerDescriptor, graceMs] = process.argv.slice(1);
 const doomed = new Set();
 /** The program's process id. */
 let program;
 let hasLock = () => true;
+/** The command's session, once the program has ended by itself. Daemons are outside it. */
+let awaitedSession;
 
 function readProcessFile(pid, file) {
   try {
@@ -41,7 +44,33 @@ function listProcesses() {
   }
 }
 
-const listLiving = () => listProcesses().filter(([, state]) => state && !state.startsWith("Z"));
+/** A daemon, such as ssh's shared connection, may outlive a program that has ended by itself. */
+function isSparedDaemon([, , , session]) {
+  return awaitedSession !== undefined && session !== undefined && session !== awaitedSession;
+}
+
+/** Leaves out spared daemons, so that they are neither awaited nor ended. */
+function listLiving() {
+  const living = listProcesses().filter(([, state]) => state && !state.startsWith("Z"));
+  return living.filter((row) => !isSparedDaemon(row));
+}
+
+function readDescriptorTarget(pid, descriptor) {
+  try {
+    return fs.readlinkSync(`/proc/${pid}/fd/${descriptor}`);
+  } catch {
+    return undefined;
+  }
+}
+
+function hasMarkerFile(pid) {
+  const marker = readDescriptorTarget(process.pid, 3);
+  return marker !== undefined && readDescriptorTarget(pid, markerDescriptor) === marker;
+}
+
+function hasLockKey(pid) {
+  return readProcessFile(pid, "environ").split("\0").includes(`ETCD_LOCK_KEY=${key}`);
+}
 
 /** The program shares the terminal's process group, so its children have to be searched for. */
 function followChildren(living) {
@@ -52,12 +81,18 @@ function followChildren(living) {
   }
 }
 
-function updateDoomed(living = listLiving()) {
-  // A child whose parent has exited still has the lock's key in its environment. So has
-  // hold-lock.py, if the member runs on this computer, but that is older than this process.
+/**
+ * A child whose parent has exited is recognised by the marker file or by the lock's key. Neither is
+ * enough alone: Python and Node close descriptors for their children, and `env -i` or a new process
+ * title wipes the environment.
+ */
+function updateDoomed() {
+  const living = listLiving();
+  const guardStartTime = readStartTime(process.pid);
   for (const [pid] of living) {
-    const hasKey = readProcessFile(pid, "environ").split("\0").includes(`ETCD_LOCK_KEY=${key}`);
-    if (hasKey && readStartTime(pid) >= readStartTime(process.pid)) doomed.add(pid);
+    // If the member runs on this computer, hold-lock.py has the key too, but it is older.
+    const isCandidate = pid !== `${process.pid}` && readStartTime(pid) >= guardStartTime;
+    if (isCandidate && (hasMarkerFile(pid) || hasLockKey(pid))) doomed.add(pid);
   }
   followChildren(living);
 }
@@ -98,20 +133,12 @@ function endProgram(reason, code) {
   process.exit(doomed.size === 0 ? 0 : 1);
 }
 
-/** A daemon, such as ssh's shared connection, has left the command's session and is not awaited. */
-function listAwaitedChildren() {
-  const living = listLiving();
-  updateDoomed(living);
-  const commandSession = living.find(([pid]) => pid === `${process.ppid}`)?.[3];
-  return living.flatMap(([pid, , , session]) =>
-    doomed.has(pid) && session === commandSession ? pid : [],
-  );
-}
-
 /** Plain etcdctl lets the children of a program that has ended finish their work too. */
 async function awaitChildren(code) {
+  awaitedSession = listProcesses().find(([pid]) => pid === `${process.ppid}`)?.[3];
   for (let round = 0; ; round += 1) {
-    const children = listAwaitedChildren();
+    updateDoomed();
+    const children = [...doomed];
     if (children.length === 0) exitAndUnlock(code);
     if (round === 4) {
       const notice = `${name} has ended, and the lock is held until its children have too`;
@@ -141,5 +168,5 @@ require("readline")
     if (!hasLock()) endProgram();
   });
 setInterval(() => hasLock() || endProgram(), 100);
-// A child without the lock's key in its environment can be found only while its parent lives.
+// A child with neither the marker file nor the lock's key can be found only while its parent lives.
 setInterval(() => followChildren(listLiving()), 500);

@@ -157,6 +157,18 @@ const interruptions: [string, (job: Job) => unknown, number, string][] = [
   ],
 ];
 
+/** Commands that leave an orphan behind and print its id. Each lacks one of the two marks. */
+const orphanStarters = {
+  emptyEnvironment: "env -i sleep 300 >/dev/null 2>&1 & echo $!",
+  newTitle: `perl -e '$0 = "worker"; exit if fork; print $$; close STDOUT; sleep 300' 2>/dev/null`,
+  closedDescriptors: `python3 -c 'from subprocess import *
+print(Popen(["sleep", "300"], stdout=DEVNULL, stderr=DEVNULL).pid)'`,
+};
+
+function endIfRunning(pid: string): void {
+  if (readProcessFile(pid, "cmdline") !== "") process.kill(Number(pid), "SIGKILL");
+}
+
 describe("the program of lock", { concurrency: 3 }, () => {
   for (const [name, cause, code, message, keepsKey] of faults) {
     it(`is ended with its children: ${name}`, async () => {
@@ -199,6 +211,65 @@ describe("the program of lock", { concurrency: 3 }, () => {
     assert.match(stderr, /^sh has ended, and the lock is held until its children have too: \d+/);
     assert.equal((await next.child).stdout, "0");
     assert.equal(readProcessFile(daemon, "cmdline"), "sleep\x00300\x00");
+  });
+
+  for (const [name, starter] of Object.entries(orphanStarters)) {
+    it(`is ended with an orphan before the next holder begins: ${name}`, async (t) => {
+      const script = `(${starter}) > ${name}.pid; echo runs; exec sleep 300`;
+      const { child, waitForText } = await cluster.start(["lock", name, "--", "sh", "-c", script]);
+      await waitForText("runs");
+      await until("the orphan has written its id", () => readPid(`${name}.pid`) !== "", 30);
+      const orphan = readPid(`${name}.pid`);
+      t.after(() => {
+        endIfRunning(orphan);
+      });
+      const next = await queueCounter(name, [orphan]);
+      assert.notEqual(readProcessFile(orphan, "cmdline"), "");
+      process.kill(Number(child.pid), "SIGTERM");
+      assert.deepEqual([(await child).exitCode, (await next.child).stdout], [143, "0"]);
+    });
+  }
+
+  it("keeps the lock for an orphan with an empty environment", async () => {
+    const script = "env -i sleep 2 >/dev/null 2>&1 & echo $! > bare.pid";
+    const { child } = await cluster.start(["lock", "bare", "--", "sh", "-c", script]);
+    const { exitCode } = await child;
+    assert.deepEqual([exitCode, readProcessFile(readPid("bare.pid"), "cmdline")], [0, ""]);
+  });
+
+  it("leaves its daemon alone when Ctrl-C ends the wait for its children", async (t) => {
+    const script = `exec >/dev/null 2>&1
+      setsid sleep 300 & echo $! > spared.pid
+      sleep 300 & echo $! > listed.pid`;
+    const { child, waitForText } = await cluster.start(["lock", "spare", "--", "sh", "-c", script]);
+    await waitForText("sh has ended");
+    const [daemon, worker] = [readPid("spared.pid"), readPid("listed.pid")];
+    t.after(() => {
+      endIfRunning(daemon);
+    });
+    process.kill(-Number(child.pid), "SIGINT");
+    const { exitCode, stderr } = await child;
+    assert.deepEqual(
+      [exitCode, readProcessFile(worker, "cmdline"), readProcessFile(daemon, "cmdline")],
+      [0, "", "sleep\x00300\x00"],
+    );
+    assert.equal(
+      stderr.split("\n")[0],
+      `sh has ended, and the lock is held until its children have too: ${worker}. Ctrl-C ends them`,
+    );
+  });
+
+  it("is ended with its daemon if it still runs", async (t) => {
+    const script = "setsid sleep 300 >/dev/null 2>&1 & echo $! > both.pid; echo runs; wait";
+    const { child, waitForText } = await cluster.start(["lock", "both", "--", "sh", "-c", script]);
+    await waitForText("runs");
+    const daemon = readPid("both.pid");
+    t.after(() => {
+      endIfRunning(daemon);
+    });
+    const next = await queueCounter("both", [daemon]);
+    process.kill(Number(child.pid), "SIGTERM");
+    assert.deepEqual([(await child).exitCode, (await next.child).stdout], [143, "0"]);
   });
 
   it("has its remaining children ended by Ctrl-C, and keeps its exit code", async () => {
