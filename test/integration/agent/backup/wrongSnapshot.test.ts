@@ -47,6 +47,11 @@ function wrapProgram(name: string, line = ""): void {
   writeFileSync(join(folder, name), script, { mode: 0o755 });
 }
 
+async function readRevision(): Promise<number> {
+  const json = await cluster.etcdctl(leader, "get", "none", "-w", "json");
+  return (JSON.parse(json) as { header: { revision: number } }).header.revision;
+}
+
 async function backUp(name: string) {
   const before = cloud.backups();
   const { exitCode, stderr } = await cluster.agent(name, "backup", "--reason", "asked");
@@ -92,8 +97,7 @@ it("refuses a damaged follower's snapshot", async () => {
 
 it("refuses it in an idle cluster that is compacted up to its last write", async () => {
   await damageValue(leader);
-  const json = await cluster.etcdctl(leader, "get", "none", "-w", "json");
-  await cluster.etcdctl(leader, "compact", "--physical", String(JSON.parse(json).header.revision));
+  await cluster.etcdctl(leader, "compact", "--physical", String(await readRevision()));
   // A client writes just after the snapshot.
   wrapProgram(
     "etcdctl",
@@ -148,7 +152,9 @@ it("makes the asked member find that it is outvoted, although its etcd was compa
 });
 
 it("stores a backup that cannot be compared, with the others' hash for the drill", async () => {
-  const replaceEtcd = (line: string) => wrapProgram("etcd", `[ "$1" = --version ] || { ${line}; }`);
+  const replaceEtcd = (line: string) => {
+    wrapProgram("etcd", `[ "$1" = --version ] || { ${line}; }`);
+  };
   for (const line of ["kill -9 $$", "echo 'unknown flag' >&2; exit 1"]) {
     replaceEtcd(line);
     await cluster.etcdctl(leader, "put", "next", "write");
@@ -164,20 +170,23 @@ it("stores a backup that cannot be compared, with the others' hash for the drill
 it("stores a backup after a compaction has deleted a live key on every member", async () => {
   await cluster.etcdctl(leader, "put", "z/a", "1");
   await cluster.transact(leader, "\ndel z/ --from-key\nput z/a 2\n\n\n");
-  const { header } = JSON.parse(await cluster.etcdctl(leader, "get", "none", "-w", "json"));
+  const revision = await readRevision();
   await cluster.etcdctl(leader, "put", "next", "write");
-  await cluster.etcdctl(leader, "compact", "--physical", String(header.revision));
+  await cluster.etcdctl(leader, "compact", "--physical", String(revision));
   const { outcome, stderr } = await backUp(leader);
   assert.deepEqual(outcome, { exitCode: 0, stored: 1, asked: 0 }, stderr);
 });
 
 // This comes last, because the damage cannot be undone.
 it("refuses a snapshot whose newest record has a damaged revision", async () => {
-  const { header } = JSON.parse(await cluster.etcdctl(leader, "put", "last", "1", "-w", "json"));
+  await cluster.etcdctl(leader, "put", "last", "1");
+  const newest = await readRevision();
   const encode = (revision: number) =>
     `${Buffer.from(revision.toString(16).padStart(16, "0"), "hex").toString("latin1")}_`;
-  const [right, wrong] = [encode(header.revision), encode(header.revision + 2 ** 16)];
-  await eventually(() => assert.ok(readFileSync(getDatabase(leader), "latin1").includes(right)));
+  const [right, wrong] = [encode(newest), encode(newest + 2 ** 16)];
+  await eventually(() => {
+    assert.ok(readFileSync(getDatabase(leader), "latin1").includes(right));
+  });
   replaceBytes(leader, right, wrong);
   const { outcome, stderr } = await backUp(leader);
   assert.deepEqual(outcome, refused);
