@@ -141,8 +141,11 @@ test("literals that become outputs change nothing, and only ids depend on their 
   ]);
   const replaced = await succeed(allFrom("existing"), { ...preview, env: { SOURCE: "other" } });
   assert.deepEqual(listPlanned(replaced.said), [
+    "create etcd-m1-123456789012-policy/b",
     "create source",
+    "delete etcd-m1-123456789012-policy/b",
     "delete source",
+    "replace etcd-m1-123456789012-policy/b",
     "replace source",
   ]);
 });
