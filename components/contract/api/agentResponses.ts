@@ -99,6 +99,8 @@ export const statusResponseSchema = z.object({
    * earlier release would take it for a lost quorum.
    */
   connectionLimit: connectionsAtLimitSchema.optional(),
+  /** The agent keeps clients away until etcd enforces access control. `health` ignores that too. */
+  areClientsBlocked: z.boolean().optional(),
   /** Why etcd's program cannot be executed. */
   etcdFailure: z.string().optional(),
   crashLoop: etcdCrashLoopSchema.optional(),

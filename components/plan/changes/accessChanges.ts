@@ -19,9 +19,13 @@ function listPermissions(settings: Settings): { user: string; access: string; pr
   });
 }
 
+export function turnsAccessControlOn(before: Settings, after: Settings): boolean {
+  return before["accessControl.enabled"] !== "true" && after["accessControl.enabled"] === "true";
+}
+
 function narrowsPermissions(before: Settings, after: Settings): boolean {
   if (after["accessControl.enabled"] !== "true") return false;
-  if (before["accessControl.enabled"] !== "true") return true;
+  if (turnsAccessControlOn(before, after)) return true;
   // The logins of the JSON gateway are etcd users, which go with it.
   if (before["grpcGateway"] === "true" && after["grpcGateway"] !== "true") return true;
   const granted = listPermissions(after);

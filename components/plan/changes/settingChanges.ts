@@ -1,7 +1,7 @@
 /** Says how a run differs from the last completed one, and decides whether it only renews. */
 
 import { getTopLevelSetting, type SettingProblem } from "../../contract/util/problems.ts";
-import { isAccessSetting, takesAccessAway } from "./accessChanges.ts";
+import { isAccessSetting, takesAccessAway, turnsAccessControlOn } from "./accessChanges.ts";
 import { changeEffectBySetting } from "./immutableSettings.ts";
 import type { RecordedClusterState, RunDescription } from "./runRecords.ts";
 import type { FlatSettings } from "../settings/flatten.ts";
@@ -118,8 +118,10 @@ function describeEffectOnClients(
     // An unfinished run may have granted access, and its values are not recorded.
     return unfinishedChanges.some(isAccessSetting) ? "Clients may have to reconnect." : undefined;
   }
-  const effect =
-    "This takes access away, so each member closes its clients' connections, and all clients have to reconnect.";
+  const reset = turnsAccessControlOn(before, after)
+    ? "Turning access control on first deletes all of etcd's users and roles, because any client could have made them. "
+    : "";
+  const effect = `${reset}This takes access away, so each member closes its clients' connections, and all clients have to reconnect.`;
   return [...changes, ...listHiddenChanges(lastCompleted)].some(
     ({ path }) => path === "package.sha256",
   )

@@ -104,7 +104,8 @@ export const commandHandlers: Readonly<Record<AgentCommandName, CommandHandler>>
   verify: defineHandler("verify", async (options) => {
     const limit = Number(options["timeout-seconds"]);
     const { verifyMember } = await import("../rollout/verify.ts");
-    return verifyMember(limit);
+    const { requireConfiguredAccess } = await import("../member/accessTasks.ts");
+    return verifyMember(limit, requireConfiguredAccess);
   }),
   replace: defineHandler("replace", async (options) => {
     const limit = Number(options["timeout-seconds"]);

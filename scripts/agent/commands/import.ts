@@ -4,8 +4,9 @@
  */
 
 import { bucketKeys } from "../../../components/contract/names/storage.ts";
+import { requireClusterRecord } from "../adapters/aws/recordStore.ts";
 import { readDatabase } from "../adapters/datadir/database.ts";
-import { removeMoveAlarm } from "../adapters/datadir/moveAlarm.ts";
+import { cleanImportedSnapshot } from "../adapters/datadir/importedSnapshot.ts";
 import { loadApprovedState, loadMachineIdentity } from "../adapters/machine/desiredState.ts";
 import { getQuotaBytes } from "../adapters/machine/etcdEnvironment.ts";
 import { buildCopyMetadata } from "../backup/store.ts";
@@ -33,10 +34,11 @@ export async function importAsBackup(clusterUid: string, only?: string): Promise
   // Reading the approved state also sets the tags and KMS key with which the backup is stored.
   const { config } = await loadApprovedState(machine);
   const { bucket, member } = machine;
+  const isOwn = (await requireClusterRecord(bucket)).record.clusterUid === clusterUid;
   const theirs = bucket.within(bucketKeys.imported(clusterUid));
   const convert = async (workDir: ReplayWorkDir): Promise<ImportAnswer> => {
     const snapshot = await buildImportedSnapshot(bucket, clusterUid, workDir, only);
-    const { file, sha256 } = await removeMoveAlarm(snapshot, workDir.log);
+    const { file, sha256 } = await cleanImportedSnapshot(snapshot, isOwn, workDir.log);
     const backup = describeSnapshotAsBackup(
       member,
       { generation: 1 },

@@ -9,7 +9,8 @@ import { NonRetryableError } from "../../../components/contract/util/retry.ts";
 import { bucketKeys } from "../../../components/contract/names/storage.ts";
 import { requireClusterRecord } from "../adapters/aws/recordStore.ts";
 import { readDatabase } from "../adapters/datadir/database.ts";
-import { hasMoveAlarm, removeMoveAlarm } from "../adapters/datadir/moveAlarm.ts";
+import { cleanImportedSnapshot } from "../adapters/datadir/importedSnapshot.ts";
+import { hasMoveAlarm } from "../adapters/datadir/moveAlarm.ts";
 import {
   loadApprovedState,
   loadMachineIdentity,
@@ -75,7 +76,7 @@ export async function prepareRestoreSource(
       ? await withReplayWorkDir(
           config,
           bucket.within(bucketKeys.imported(request.uid)),
-          (workDir) => prepareImportedSource(machine, request, workDir, isWanted),
+          (workDir) => prepareImportedSource(machine, record, request, workDir, isWanted),
           getQuotaBytes(config),
         )
       : await withReplayWorkDir(
@@ -161,6 +162,7 @@ async function prepareLocalSource(
 /** Another cluster's data ranks as generation 1, like an imported backup. */
 async function prepareImportedSource(
   machine: Machine,
+  record: ClusterRecord,
   { uid, key }: Extract<PrepareRestoreRequest, { uid: string }>,
   workDir: ReplayWorkDir,
   isWanted: (rank: ArchivedEntryPosition) => boolean,
@@ -174,6 +176,6 @@ async function prepareImportedSource(
   const { term, consistentIndex } = await readDatabase(snapshot.file);
   const rank = { generation: 1, term: Number(term), index: Number(consistentIndex) };
   if (!isWanted(rank)) return undefined;
-  const writable = await removeMoveAlarm(snapshot, workDir.log);
-  return uploadAndVerifySource({ machine }, writable, rank, workDir.folder);
+  const cleaned = await cleanImportedSnapshot(snapshot, uid === record.clusterUid, workDir.log);
+  return uploadAndVerifySource({ machine }, cleaned, rank, workDir.folder);
 }

@@ -12,6 +12,7 @@ import {
 import { findConnectionsAtLimit } from "../adapters/etcd/connectionLimit.ts";
 import { type AgentState, readAgentState } from "../adapters/machine/agentState.ts";
 import { readBootScriptNotice } from "../adapters/machine/bootScript.ts";
+import { areClientsBlocked } from "../adapters/machine/clientBlock.ts";
 import { readVolumeIdInUse } from "../adapters/volume/device.ts";
 import { listDivergedCopies } from "../adapters/volume/divergedCopies.ts";
 import { isErrno, readFileIfExists } from "../adapters/os/files.ts";
@@ -161,6 +162,7 @@ export async function collectMachineStatus(): Promise<MachineStatus> {
     isCertificateExpired: expiry === undefined ? undefined : expiry < Date.now(),
     ...(isRootFull && { isRootDiskFull: true }),
     ...(isMemoryLow && { isMemoryLow }),
+    ...(areClientsBlocked() && { areClientsBlocked: true }),
     ...volume?.facts,
     ...etcd,
     connectionLimit,

@@ -11,7 +11,7 @@ import type { MemberConfig } from "../../../components/contract/stored/memberCon
 import { queryAuthStatus, withEtcdClient } from "../adapters/etcd/client.ts";
 import { disconnectClientsOrThrow } from "../adapters/etcd/connections.ts";
 import { readAuthRevision } from "../adapters/etcd/metrics.ts";
-import { loadCachedApprovedState, type Machine } from "../adapters/machine/desiredState.ts";
+import type { Machine } from "../adapters/machine/desiredState.ts";
 import { recordEvent } from "../adapters/machine/eventSpool.ts";
 import { parseRevocationList } from "../adapters/machine/revocationList.ts";
 import { loadCachedWantedAccess } from "../adapters/machine/wantedState.ts";
@@ -29,22 +29,19 @@ import { readAuthState } from "../upkeep/accessControl.ts";
 import { readRoster } from "../upkeep/quotaUsage.ts";
 import { readStateFile } from "../upkeep/upkeepState.ts";
 
-export const accessWatchIntervalMs = 10_000;
-
-/** Until the permissions were read once, a change would go unnoticed, so that is retried soon. */
-const firstReadRetryMs = 1000;
-
 const etcdCallTimeoutMs = 5000;
 
 const serialsSchema = z.array(z.string()).optional();
 const permissionsSchema = enforcedPermissionsSchema.optional();
 
-/** The first look after a boot or an upgrade disconnects no client: it only takes note. */
+/**
+ * Closes the clients' connections if any has lost access since the last call, and returns what etcd
+ * enforces now, if that is known. The first call after a boot or on new data only takes note.
+ */
 export async function watchAccess(
   machine: Machine,
-  setPauseMs: (ms: number) => void,
-): Promise<void> {
-  const { config } = await loadCachedApprovedState(machine);
+  config: MemberConfig,
+): Promise<EnforcedPermissions | undefined> {
   const before = await readStateFile(paths.enforcedPermissions, permissionsSchema, undefined);
   // A revocation must not wait for the permissions, which need a quorum.
   const [read] = await Promise.allSettled([readPermissions(machine, config, before)]);
@@ -58,10 +55,8 @@ export async function watchAccess(
   if (loss !== undefined) await endOpenConnections(machine, config, loss);
   await writeFileDurably(paths.enforcedRevocations, JSON.stringify(serials));
   if (now !== before) await writeFileDurably(paths.enforcedPermissions, JSON.stringify(now));
-  // Members look at the same moments, or a client that moves to another would be cut off again.
-  const pauseMs = accessWatchIntervalMs - (Date.now() % accessWatchIntervalMs);
-  setPauseMs(now === undefined ? firstReadRetryMs : pauseMs);
   if (read.status === "rejected") throw read.reason;
+  return now;
 }
 
 /**
@@ -81,7 +76,7 @@ async function readPermissions(
   return withEtcdClient(config.address, etcdCallTimeoutMs, async ({ access }) => {
     const { enabled, revision } = await queryAuthStatus(access);
     if (!enabled) return "off";
-    const state = await readAuthState(access, { enabled }, enabled);
+    const state = await readAuthState(access, enabled);
     const isStable = (await queryAuthStatus(access)).revision === revision;
     return isStable ? resolvePermissions(state, revision) : before;
   });

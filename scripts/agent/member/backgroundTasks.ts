@@ -10,7 +10,7 @@ import { createLoginsTick } from "../adapters/machine/sshd.ts";
 import type { LogArchiver } from "../archive/logArchiver.ts";
 import { frozenEtcdProbePolicy } from "../decisions/member/frozenEtcd.ts";
 import { NoSpaceClearer } from "../upkeep/noSpace.ts";
-import { accessWatchIntervalMs, watchAccess } from "./accessWatch.ts";
+import { accessCheckIntervalMs, tickAccessCheck, tickAdmission } from "./accessTasks.ts";
 import { createFrozenEtcdTick } from "./frozenWatch.ts";
 import { createMemoryTick } from "./memoryWatch.ts";
 import { InstanceNoticeHandler } from "./notices.ts";
@@ -43,6 +43,7 @@ export function listBackgroundTasks(
     ["upload logs", "booted", 10_000, logUploadIntervalMs, () => tickLogUpload(machine), "logOnce"],
     ["update the SSH keys", "booted", 0, 60_000, createLoginsTick(machine)],
     ["configure cloud-init", "booted", 0, 600_000, configureCloudInit, "logOnce"],
+    ["admit clients", "booted", 0, 250, () => tickAdmission(machine), "logOnce"],
     ["send clients to the other members", "etcdStarted", 500, 500, () => noSpace.redirectClients()],
     ["clear NOSPACE", "etcdStarted", 0, 5000, (pause) => noSpace.tick(pause)],
     ["check for a frozen etcd", "etcdStarted", probeMs, probeMs, createFrozenEtcdTick(machine)],
@@ -51,11 +52,11 @@ export function listBackgroundTasks(
     ["record crashes", "etcdStarted", 0, 3000, createCrashTick(machine, service), "logOnce"],
     ["revoke clients", "etcdStarted", 10_000, 60_000, () => applyRevokedClients(machine)],
     [
-      "enforce lost access",
+      "check the clients' access",
       "etcdStarted",
       0,
-      accessWatchIntervalMs,
-      (pause) => watchAccess(machine, pause),
+      accessCheckIntervalMs,
+      (pause) => tickAccessCheck(machine, pause),
       "logOnce",
     ],
     ["do upkeep", "etcdStarted", 5000, upkeepIntervalMs, (pause) => tickUpkeep(machine, pause)],

@@ -4,6 +4,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 
 import { recordVolumeFirstUse } from "../adapters/aws/firstUse.ts";
 import { publishAgentState } from "../adapters/machine/agentState.ts";
+import { areClientsBlocked } from "../adapters/machine/clientBlock.ts";
 import {
   loadApprovedState,
   matchesLocalArchitecture,
@@ -126,7 +127,7 @@ class MemberAgent {
     this.#reach = new CommitIndexReporter(machine.bucket, this.#gatherer.processState);
   }
 
-  /** Whether this process has done more than observe, and etcd now answers and has a quorum. */
+  /** Whether this process has done more than observe, and etcd now serves its clients. */
   get isUpAfterAction(): boolean {
     return this.#hasActed && this.#isServing;
   }
@@ -157,7 +158,7 @@ class MemberAgent {
     this.#setTaskCondition("archiveOn", this.#hasEtcdStarted && hasArchive);
     const gathered = await this.#gatherer.gather(basis);
     const { facts, live, desired } = gathered;
-    this.#isServing = facts.live.quorum && live.status !== undefined;
+    this.#isServing = facts.live.quorum && live.status !== undefined && !areClientsBlocked();
     const savedCommitIndex = await this.#keep(gathered);
     await recordObservedEvents(gathered);
     const action = nextAction(facts);
@@ -292,7 +293,12 @@ const fastPolledWaits: readonly Extract<AgentAction, { kind: "wait" }>["name"][]
 
 async function publishIdleState({ facts, live }: GatheredFacts): Promise<void> {
   if (facts.live.quorum && live.status !== undefined) {
-    return publishAgentState({ state: "running" });
+    const reason = "blocks clients until etcd enforces access control";
+    return publishAgentState(
+      areClientsBlocked()
+        ? { state: "waiting", wait: "accessControl", reason }
+        : { state: "running" },
+    );
   }
   const reason =
     live.status === undefined

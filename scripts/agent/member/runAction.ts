@@ -1,6 +1,5 @@
 /** Maps each action of decisions/member/nextAction.ts to the code that does it. */
 
-import { resetEnforcedPermissions } from "../adapters/machine/enforcedAccess.ts";
 import { createClusterRecord } from "../adapters/aws/recordStore.ts";
 import { readAgentTls } from "../adapters/etcd/client.ts";
 import { publishAgentState } from "../adapters/machine/agentState.ts";
@@ -56,7 +55,6 @@ export async function runAction(action: AgentAction, context: ActionContext): Pr
     case "restore": {
       const joined = await restoreMemberData(context, action.record);
       if (joined === undefined) return undefined;
-      await resetEnforcedPermissions();
       return installAndStartEtcd(context, joined, "existing");
     }
     case "rejoin":

@@ -26,11 +26,12 @@ import {
   writeJoinIntent,
   writeVolumeMarker,
 } from "../adapters/volume/filesystem.ts";
-import { resetEnforcedPermissions } from "../adapters/machine/enforcedAccess.ts";
 import { growFileSystem } from "../adapters/volume/grow.ts";
+import { markNewData } from "../adapters/volume/unenforcedMarker.ts";
 import type { ClusterRecord } from "../cluster/record.ts";
 import type { AgentAction } from "../decisions/facts.ts";
 import { getMemberIdentity, getStartingMember, type ActionContext } from "../recovery/context.ts";
+import { blockClientsBeforeStart } from "./clientGate.ts";
 import { reAddAsLearner } from "./learner.ts";
 import { releaseRollCallHold } from "./stop.ts";
 
@@ -40,7 +41,7 @@ export async function startOnExistingData(
   { record, marker }: Extract<AgentAction, { kind: "start" }>,
 ): Promise<void> {
   if (record === undefined) {
-    await startWithoutRecord();
+    await startWithoutRecord(context);
     return;
   }
   const joined = await withFailpoints("start:join", () =>
@@ -55,12 +56,13 @@ export async function startOnExistingData(
 }
 
 /** Starts etcd with the settings of its last start, because the bucket cannot be read. */
-async function startWithoutRecord(): Promise<void> {
+async function startWithoutRecord(context: ActionContext): Promise<void> {
   if ((await readFileIfExists(paths.etcdEnvironment)) === undefined) {
     throw new Error(
       "this machine does not have etcd's settings yet, and the bucket cannot be reached",
     );
   }
+  await blockClientsBeforeStart(context, undefined);
   await publishAgentState({ state: "starting", reason: "without the cluster record" });
   await withFailpoints("start:etcd", startEtcd);
 }
@@ -81,6 +83,7 @@ export async function installAndStartEtcd(
   }
   await installEtcdSettings(context.desired, record, startAs);
   await tryGrowFileSystem(config);
+  await blockClientsBeforeStart(context, record);
   await publishAgentState({ state: "starting", reason: `etcd, generation ${record.generation}` });
   await withFailpoints("start:etcd", startEtcd);
 }
@@ -128,7 +131,7 @@ export async function bootstrapInitialMember(
     markMemberJoined(context.machine.bucket, getStartingMember(context), record.generation),
   );
   await withFailpoints("formFirst:marker", () => writeVolumeMarker({ ...identity, instanceId }));
-  await resetEnforcedPermissions();
+  await markNewData();
   await installAndStartEtcd(context, joined, "new");
 }
 
@@ -145,6 +148,7 @@ export async function rejoinAsLearner(
   await stopEtcd();
   await withFailpoints("rejoin:format", () => formatAndMountBlankVolume(volumeId));
   await makeDataDirectory();
+  await markNewData();
   await withFailpoints("rejoin:marker", () =>
     writeVolumeMarker({ ...getMemberIdentity(context, record), instanceId }),
   );

@@ -26,6 +26,7 @@ import { withMemberJoined } from "../cluster/recordChanges.ts";
 import type { VolumeContents } from "../cluster/volumeMarker.ts";
 import type { AgentAction, AgentFacts } from "../decisions/facts.ts";
 import { getStartingMember, updateClusterRecord, type ActionContext } from "../recovery/context.ts";
+import { blockClientsBeforeStart } from "./clientGate.ts";
 import { installEtcdSettings } from "./start.ts";
 
 /** The time for all calls to AWS together. A working AWS answers them within a second. */
@@ -73,6 +74,7 @@ export async function startFromDisks(
   if (keys && hasPrograms)
     await tryStep("update its settings", installChanges(context, keys, action.record));
   await tryStep("grow the file system", growFileSystem(desired.config));
+  await blockClientsBeforeStart(context, action.record);
   const reason = action.record
     ? `etcd, generation ${action.record.generation}`
     : "without the cluster record";

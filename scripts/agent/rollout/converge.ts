@@ -29,6 +29,7 @@ import { paths } from "../adapters/os/paths.ts";
 import { queryEtcdServiceState, restartEtcd, startEtcd } from "../adapters/os/systemd.ts";
 import { readVolumeIdInUse } from "../adapters/volume/device.ts";
 import { growToDesiredSize } from "../adapters/volume/grow.ts";
+import { writeUnenforcedMarker } from "../adapters/volume/unenforcedMarker.ts";
 import { takeBackup } from "../backup/take.ts";
 import type { ClusterRecord } from "../cluster/record.ts";
 import {
@@ -144,6 +145,8 @@ export async function convergeMember(
     );
   const update = { machine, desired, record, change };
   const act = async (apply: () => Promise<ConvergeOutcome>): Promise<ConvergeOutcome> => {
+    // The agent that ran until now may be an older one, which writes no marker.
+    if (running && !old.access.enabled) await writeUnenforcedMarker("wasOff");
     await prepareUpdate(update, running);
     const outcome = await apply();
     if (outcome.kind === "done") {

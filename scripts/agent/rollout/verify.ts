@@ -13,14 +13,17 @@ import { moveAlarmMemberId } from "../../../components/contract/api/moveAlarm.ts
 import { NonRetryableError, withRetries } from "../../../components/contract/util/retry.ts";
 import { readClusterRecord } from "../adapters/aws/recordStore.ts";
 import {
-  queryAuthStatus,
   readAgentTls,
   collectMemberAnswers,
   EtcdEndpoint,
   type ClientTls,
 } from "../adapters/etcd/client.ts";
-import { loadApprovedState, loadMachineIdentity } from "../adapters/machine/desiredState.ts";
-import { loadCachedWantedAccess } from "../adapters/machine/wantedState.ts";
+import {
+  loadApprovedState,
+  loadMachineIdentity,
+  type Machine,
+} from "../adapters/machine/desiredState.ts";
+import { fetchWantedStateJson } from "../adapters/machine/wantedState.ts";
 import { logLine, describeError } from "../adapters/os/log.ts";
 import type { MemberStatus } from "../cluster/memberList.ts";
 import { getRoster, type RecordReadResult, type RosterMember } from "../cluster/record.ts";
@@ -39,8 +42,8 @@ export interface VerifyTarget {
   readonly member: string;
   readonly roster: readonly RosterMember[];
   readonly tls: ClientTls;
-  /** Whether access control must be on; not checked when undefined. */
-  readonly access?: boolean;
+  /** Throws unless the clients have exactly the configured access. */
+  readonly requireAccess: () => Promise<void>;
 }
 
 type VerifyResult = AgentResponse<"verify">;
@@ -66,7 +69,7 @@ async function verifyMemberOnce(target: VerifyTarget): Promise<VerifyResult> {
 }
 
 async function runHealthChecks(
-  { member, roster, access, tls }: VerifyTarget,
+  { member, roster, requireAccess, tls }: VerifyTarget,
   endpoints: ReadonlyMap<string, EtcdEndpoint>,
 ): Promise<VerifyResult> {
   const own = endpoints.get(member);
@@ -90,14 +93,7 @@ async function runHealthChecks(
   await runCheck(member, "a write fails", () =>
     own.writeProbe(`etcd-cluster/probe/${member}`, randomUUID()),
   );
-  const { enabled } = await runCheck(member, "cannot read the state of access control", () =>
-    queryAuthStatus(own.access),
-  );
-  if (access !== undefined && access !== enabled) {
-    throw new Error(
-      `${member}: access control is ${enabled ? "on" : "off"}; the leader's upkeep turns it ${access ? "on" : "off"} within a minute`,
-    );
-  }
+  await runCheck(member, "the clients' access is not as configured", requireAccess);
   const status = await runCheck(member, "etcd does not answer", () => own.status());
   const observation: HealthObservation = { member, roster, members, alarms, statuses };
   // Hash only a cluster that is otherwise healthy: this round is repeated every second.
@@ -159,20 +155,26 @@ async function runCheck<T>(member: string, failure: string, action: () => Promis
 }
 
 /** Verifies this machine's member, and repeats that until it is healthy or the time is up. */
-export async function verifyMember(timeoutSeconds: number): Promise<VerifyResult> {
+export async function verifyMember(
+  timeoutSeconds: number,
+  requireAccess: (machine: Machine) => Promise<void>,
+): Promise<VerifyResult> {
   const machine = await loadMachineIdentity();
   const { config } = await loadApprovedState(machine);
   let view: RecordReadResult | undefined;
   const attempt = async (): Promise<VerifyResult> => {
     // Health does not depend on the bucket: until the record can be read, the configured members
     // are expected.
-    if (view?.kind !== "present") view = await readClusterRecord(machine.bucket);
-    const access = await loadCachedWantedAccess(machine, config);
+    if (view?.kind !== "present") {
+      const read = await readClusterRecord(machine.bucket);
+      if (read.kind === "present") await fetchWantedStateJson(machine);
+      view = read;
+    }
     return verifyMemberOnce({
       member: config.member,
       roster: getRoster(config, view),
       tls: await readAgentTls(),
-      access: access.enabled,
+      requireAccess: () => requireAccess(machine),
     });
   };
   return withRetries(

@@ -1,17 +1,34 @@
 /** Applies the setting `accessControl` to etcd. */
 
+import { randomUUID } from "node:crypto";
+
 import {
+  getAgentUserName,
   KeyAccess,
   type AccessControlConfig,
 } from "../../../components/contract/access/accessControl.ts";
 import { deriveGatewayLogin } from "../../../components/contract/access/gatewayLogin.ts";
-import type { AuthCalls } from "../adapters/etcd/client.ts";
+import { readPrivateKeyParameter } from "../adapters/aws/parameterStore.ts";
+import { queryAuthStatus, type AuthCalls } from "../adapters/etcd/client.ts";
+import { loadCachedApprovedState, type Machine } from "../adapters/machine/desiredState.ts";
+import { fetchWantedStateJson, loadCachedWantedAccess } from "../adapters/machine/wantedState.ts";
+import { readVolumeMarker } from "../adapters/volume/filesystem.ts";
 import {
-  planAuthActions,
-  type AuthAction,
-  type EtcdAuthState,
-  type KeyRangePermission,
+  readUnenforcedMarker,
+  writeUnenforcedMarker,
+} from "../adapters/volume/unenforcedMarker.ts";
+import type {
+  AuthAction,
+  EtcdAuthState,
+  KeyRangePermission,
 } from "../decisions/upkeep/accessControl.ts";
+import {
+  deriveMarkerRole,
+  planAuthSync,
+  predictAuthRevision,
+  type AuthSyncPlan,
+  type GatewayLogin,
+} from "../decisions/upkeep/accessReset.ts";
 
 const etcdPermissionTypes = {
   [KeyAccess.read]: "Read",
@@ -24,30 +41,75 @@ const accessByPermissionType: Readonly<Record<string, KeyAccess>> = {
   Readwrite: KeyAccess.readwrite,
 };
 
-/**
- * Makes etcd's users, roles and auth state match the desired ones, and describes each change.
- * @param enabled whether access control is enabled now
- * @param passwordKeys the keys from each of which every user gets a login for the JSON gateway
- */
-export async function syncUsersAndRoles(
-  calls: AuthCalls,
-  configured: AccessControlConfig,
-  enabled: boolean,
-  passwordKeys: readonly string[],
-): Promise<string[]> {
-  const logins = passwordKeys.flatMap((key) =>
-    configured.users.map(({ name, permissions, revokedKeys }) => {
+/** The users that etcd should have. */
+export interface AuthGoal {
+  readonly machine: Machine;
+  readonly desired: AccessControlConfig;
+  /** Undefined if their keys were not read. The logins that etcd has then stay, and none is added. */
+  readonly logins: readonly GatewayLogin[] | undefined;
+}
+
+/** Derives the logins for the JSON gateway, from keys in Parameter Store. */
+export async function fetchGatewayLogins(
+  { clients }: Machine,
+  { enabled, users, passwordKeys = [] }: AccessControlConfig,
+): Promise<GatewayLogin[]> {
+  const keys = await Promise.all(
+    (enabled ? passwordKeys : []).map((name) => readPrivateKeyParameter(clients, name)),
+  );
+  return keys.flatMap((key) =>
+    users.map(({ name, permissions, revokedKeys }) => {
       const { username, password } = deriveGatewayLogin(key, name, revokedKeys);
       return { name: username, permissions, password };
     }),
   );
-  const passwords = new Map(logins.map(({ name, password }) => [name, password]));
-  const desired = { ...configured, users: [...configured.users, ...logins] };
-  const actions = planAuthActions(await readAuthState(calls, desired, enabled), desired);
+}
+
+/** Compares the users of this member's etcd with the desired ones. */
+export async function readAuthSyncPlan(
+  calls: AuthCalls,
+  { machine, desired, logins }: AuthGoal,
+): Promise<AuthSyncPlan & { readonly revision: string; readonly markerRole: string }> {
+  const marker = await readVolumeMarker();
+  if (marker === undefined) throw new Error("the volume has no data");
+  const markerRole = deriveMarkerRole(marker.clusterUid);
+  const { enabled, revision } = await queryAuthStatus(calls);
+  const plan = planAuthSync(await readAuthState(calls, enabled), desired, {
+    logins,
+    markerRole,
+    ownUser: getAgentUserName(machine.member),
+    unenforced: await readUnenforcedMarker(),
+  });
+  return { ...plan, revision, markerRole };
+}
+
+/**
+ * Makes etcd's users, roles and auth state match the desired ones, and describes each change. The
+ * caller is the leader's agent, and holds `paths.accessLock`.
+ */
+export async function syncUsersAndRoles(calls: AuthCalls, goal: AuthGoal): Promise<string[]> {
+  const { isReset, actions, revision, markerRole, marker } = await readAuthSyncPlan(calls, goal);
+  if (actions.some(({ kind }) => kind === "disable") && !isReset) await requireWantedOff(goal);
+  // If the reset is interrupted, the next attempt must not trust what it finds.
+  if (isReset) await writeUnenforcedMarker("wasOff");
+  if (marker === "delete") await calls.auth.roleDelete({ role: markerRole }, calls.bounded());
+  const passwords = new Map(goal.logins?.map(({ name, password }) => [name, password]));
   for (const action of actions) {
     await applyAuthAction(calls, action, passwords);
   }
+  if (isReset && (await queryAuthStatus(calls)).revision !== predictAuthRevision(revision, actions))
+    throw new Error("a client changed etcd's users while they were being replaced");
+  if (marker === "add") await calls.auth.roleAdd({ name: markerRole }, calls.bounded());
   return actions.map(formatAuthAction);
+}
+
+/** A member that has missed a change, and cannot reach the bucket, must not open the cluster. */
+async function requireWantedOff({ machine }: AuthGoal): Promise<void> {
+  await fetchWantedStateJson(machine);
+  const { config } = await loadCachedApprovedState(machine);
+  if ((await loadCachedWantedAccess(machine, config)).enabled) {
+    throw new Error("access control stays on, because the newest desired state has it on");
+  }
 }
 
 export async function readUsers({
@@ -63,12 +125,8 @@ export async function readUsers({
 
 export async function readAuthState(
   { auth, bounded }: AuthCalls,
-  desired: Pick<AccessControlConfig, "enabled">,
   enabled: boolean,
 ): Promise<EtcdAuthState> {
-  if (enabled && !desired.enabled) {
-    return { enabled, users: new Map(), roles: new Map() };
-  }
   const users = await readUsers({ auth, bounded });
   const roles = new Map<string, readonly KeyRangePermission[]>();
   for (const role of (await auth.roleList(bounded())).roles) {
@@ -113,6 +171,9 @@ async function applyAuthAction(
     case "deleteUser":
       await auth.userDelete({ name: action.user }, bounded());
       return;
+    case "resetPassword":
+      await auth.userChangePassword({ name: action.user, password: randomUUID() }, bounded());
+      return;
     case "addRole":
       await auth.roleAdd({ name: action.role }, bounded());
       return;
@@ -140,13 +201,14 @@ async function applyAuthAction(
   }
 }
 
-function formatAuthAction(action: AuthAction): string {
+export function formatAuthAction(action: AuthAction): string {
   switch (action.kind) {
     case "enable":
     case "disable":
       return `access control: ${action.kind}d`;
     case "addUser":
     case "deleteUser":
+    case "resetPassword":
       return `${action.kind} ${action.user}`;
     case "addRole":
     case "deleteRole":

@@ -4,7 +4,6 @@ import { createHash } from "node:crypto";
 
 import type { AccessControlConfig } from "../../../components/contract/access/accessControl.ts";
 import { toCanonicalJson } from "../../../components/contract/util/canonicalJson.ts";
-import { readPrivateKeyParameter } from "../adapters/aws/parameterStore.ts";
 import {
   queryAuthStatus,
   withEtcdClient,
@@ -12,9 +11,11 @@ import {
   type EtcdEndpoint,
 } from "../adapters/etcd/client.ts";
 import { fetchWantedStateJson, loadCachedWantedAccess } from "../adapters/machine/wantedState.ts";
+import { withLock } from "../adapters/os/lock.ts";
 import { describeError, logLine } from "../adapters/os/log.ts";
+import { paths } from "../adapters/os/paths.ts";
 import { summarizeUnmanagedUsers } from "../decisions/upkeep/accessControl.ts";
-import { readUsers, syncUsersAndRoles } from "./accessControl.ts";
+import { fetchGatewayLogins, readUsers, syncUsersAndRoles } from "./accessControl.ts";
 import type { UpkeepState } from "./upkeepState.ts";
 import { type UpkeepObservation, readTlsIfInstalled } from "./observe.ts";
 
@@ -46,12 +47,9 @@ export async function syncAuthIfDue(
     const desired = await loadDesiredAccess(view);
     const status = await queryAuthStatus(access);
     if (!hasAuthDrifted(view, desired, last, status)) return undefined;
-    const passwordKeys = await Promise.all(
-      (desired.enabled ? (desired.passwordKeys ?? []) : []).map((name) =>
-        readPrivateKeyParameter(view.machine.clients, name),
-      ),
-    );
-    const done = await syncUsersAndRoles(access, desired, status.enabled, passwordKeys);
+    const { machine } = view;
+    const goal = { machine, desired, logins: await fetchGatewayLogins(machine, desired) };
+    const done = await withLock(() => syncUsersAndRoles(access, goal), 60, paths.accessLock);
     if (done.length > 0) report(done.join("; "));
     const { revision } = await queryAuthStatus(access);
     // Read the users after the revision, so that a change in between makes another sync due.

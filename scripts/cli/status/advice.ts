@@ -61,6 +61,7 @@ const memberConditionLabels: Readonly<Record<MemberCondition, string>> = {
   crashing: "etcd keeps crashing",
   frozen: "etcd is frozen",
   connectionLimit: "too many connections",
+  clientsBlocked: "clients blocked",
   defragmenting: "defragmenting",
   booting: "booting",
   noSsh: "no SSH",
@@ -204,6 +205,10 @@ function suggestMemberCommands({ cause, row, isDispensable }: MemberDiagnosis): 
     frozen: row.quotaBytes === null ? [...replace, logs] : [restart, ...replace],
     connectionLimit: [
       suggestCommand("runbook too-many-connections", "how to find and stop the client that leaks"),
+    ],
+    clientsBlocked: [
+      suggestWaiting("it admits clients as soon as etcd enforces access control"),
+      suggestCommand("runbook clients-are-blocked", "if that takes more than a minute"),
     ],
     defragmenting: [suggestWaiting("it answers again when it has finished")],
     booting: suggestBootCommands(name, row.boot),
@@ -389,6 +394,7 @@ export function summarizeClusterHealth(
     corrupt: sick.every(({ cause, row }) => cause !== "corrupt" || isOnlyMovedOut(row.health))
       ? "accepts no writes: `migrate out` has moved its keys to another etcd"
       : "accepts no writes: etcd has raised its CORRUPT alarm",
+    clientsBlocked: "blocks all clients until etcd enforces access control",
     split: "has members in different etcd clusters",
     down: `is down: ${explainOutage(members)}`,
     maybeDown: "may be down: no member that answers has a quorum",

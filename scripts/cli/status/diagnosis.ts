@@ -44,6 +44,7 @@ const memberConditionsByPriority = [
   "noMetrics",
   "unknown",
   "waiting",
+  "clientsBlocked",
   "etcdDown",
   "starting",
   "catchingUp",
@@ -64,7 +65,15 @@ export interface MemberDiagnosis {
 }
 
 export type ClusterHealthVerdict =
-  "healthy" | "degraded" | "databaseFull" | "corrupt" | "split" | "down" | "maybeDown" | "unknown";
+  | "healthy"
+  | "degraded"
+  | "clientsBlocked"
+  | "databaseFull"
+  | "corrupt"
+  | "split"
+  | "down"
+  | "maybeDown"
+  | "unknown";
 
 /** A problem that does not stop the cluster from serving. */
 export type ClusterWarning =
@@ -95,12 +104,14 @@ const walSegmentBytes = 64e6;
 export const isMajority = (count: number, all: number): boolean => count * 2 > all;
 
 /**
- * Whether the member is part of a quorum now. It still is at its connection limit, and under a
- * NOSPACE or CORRUPT alarm.
+ * Whether the member is part of a quorum now. It still is at its connection limit, while it blocks
+ * clients, and under a NOSPACE or CORRUPT alarm.
  */
 export const isInQuorum = ({ row }: { readonly row: MemberStatusWithInstance }): boolean =>
   row.isWithoutQuorum !== true &&
-  ["healthy", "connectionLimit", "databaseFull", "corrupt"].includes(classifyMemberCondition(row));
+  ["healthy", "connectionLimit", "clientsBlocked", "databaseFull", "corrupt"].includes(
+    classifyMemberCondition(row),
+  );
 
 export const isEtcdStopped = ({ contact, service }: MemberStatusRow): boolean =>
   contact === "answers" && (service === "inactive" || service === "failed");
@@ -189,6 +200,7 @@ function classifyMemberCondition(
   if (contact === "noSsh" && row.boot !== undefined) return "booting";
   if (contact !== "answers" && contact !== "metrics") return contact;
   if (row.connectionLimit !== undefined) return "connectionLimit";
+  if (row.areClientsBlocked === true) return "clientsBlocked";
   // etcd reports its alarms in protobuf's text format, and agents of every release pass that on.
   if (health.includes("alarm:CORRUPT")) return "corrupt";
   if (health.includes("alarm:NOSPACE") && row.isWithoutQuorum !== true) return "databaseFull";
@@ -232,6 +244,7 @@ function classifyClusterHealth(
   if (count("corrupt") > 0) return "corrupt";
   if (count("databaseFull") > 0) return "databaseFull";
   if (count("healthy") + count("connectionLimit") > 0) return "degraded";
+  if (count("clientsBlocked") > 0) return "clientsBlocked";
   return isMajority(countVotes(members, membership).unknown, membership.voters)
     ? "maybeDown"
     : "down";

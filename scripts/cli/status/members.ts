@@ -58,6 +58,8 @@ export interface MemberStatusRow {
   readonly crashLoop?: AgentStatusAnswer["crashLoop"];
   /** Present if etcd accepts no new connection, and is healthy otherwise. Metrics have no addresses. */
   readonly connectionLimit?: AgentStatusAnswer["connectionLimit"];
+  /** Present if etcd is healthy, but its agent keeps clients away until it enforces access control. */
+  readonly areClientsBlocked?: boolean | undefined;
   /** etcd may or may not serve, and `health` says why that is not known. */
   readonly isHealthUnknown?: boolean | undefined;
   /** systemd's state of etcd.service. */
@@ -110,6 +112,7 @@ function withdrawOutdatedFacts(row: MemberStatusRow): MemberStatusRow {
     etcdFailure: undefined,
     crashLoop: undefined,
     connectionLimit: undefined,
+    areClientsBlocked: undefined,
   };
 }
 
@@ -169,6 +172,11 @@ export function buildMemberStatusRow(
     crashLoop: known.crashLoop,
     isHealthUnknown: known.isHealthUnknown,
     ...(known.health === "healthy" && flagConnectionLimit(known.connectionLimit)),
+    ...(known.health === "healthy" &&
+      known.areClientsBlocked === true && {
+        areClientsBlocked: true,
+        health: "it blocks clients until etcd enforces access control",
+      }),
   };
   const { ageMs, health } = known;
   const isOutdated = ageMs !== undefined && (ageMs > maxFactAgeMs || typeof health !== "string");

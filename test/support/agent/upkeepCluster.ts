@@ -16,6 +16,7 @@ import {
   type EtcdVersion,
 } from "../../../lab/toolchain/artifacts.ts";
 import { computeCacheKey, ensureCacheEntry } from "../../../lab/toolchain/cacheEntry.ts";
+import { buildRevocationList } from "../../../scripts/agent/adapters/machine/revocationList.ts";
 import type { ClusterRecord } from "../../../scripts/agent/cluster/record.ts";
 import { hasStaleAgent } from "../../../scripts/program/agentSources.ts";
 import { config } from "../../unit/agent/config.ts";
@@ -334,13 +335,13 @@ export class UpkeepCluster {
 
   /** etcdctl with another user than the agent. */
   async etcdctlAs(user: string, ...args: readonly string[]): Promise<string> {
+    const flags = buildClientFlags(await this.issueClient(user));
+    return this.#etcd.etcdctl(this.#member("m1"), ...flags, ...args);
+  }
+
+  async issueClient(user: string): Promise<TlsFiles> {
     const folder = mkdtempSync(join(this.#base, "user-"));
-    const files = writeTlsFiles(
-      folder,
-      await this.#known().sign(user, []),
-      this.#known().certificate,
-    );
-    return this.#etcd.etcdctl(this.#member("m1"), ...buildClientFlags(files), ...args);
+    return writeTlsFiles(folder, await this.#known().sign(user, []), this.#known().certificate);
   }
 
   /** TLS options for a client whose certificate has no common name. */
@@ -393,6 +394,7 @@ export class UpkeepCluster {
       "etc/etcd/pki/server.key": server.key,
       "etc/etcd/pki/agent.crt": agent.certificate,
       "etc/etcd/pki/agent.key": agent.key,
+      "etc/etcd/pki/revoked.crl": buildRevocationList([]),
       "var/lib/etcd/data/etcd-cluster.json": JSON.stringify(marker),
     };
     this.#approve(member);

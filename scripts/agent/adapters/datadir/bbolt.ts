@@ -362,3 +362,11 @@ function assertTreeDepth(depth: number): void {
     throw new MalformedDatabase("an endless tree of pages");
   }
 }
+
+/** All keys and values of a bucket that is known to be small; none if it does not exist. */
+export async function readBucketItems(
+  bolt: BboltReader,
+  name: string,
+): Promise<{ readonly key: Buffer; readonly value: Buffer }[]> {
+  return (await (await bolt.bucket(name))?.items()) ?? [];
+}

@@ -13,7 +13,7 @@ import {
   KeyspaceStatsCounter,
   type DatabaseFileSummary,
 } from "../../../../components/contract/api/migrationData.ts";
-import { BboltReader, MalformedDatabase } from "./bbolt.ts";
+import { BboltReader, MalformedDatabase, readBucketItems } from "./bbolt.ts";
 import { writeBboltDatabase, type BboltKeyValue, type SortedKeyValues } from "./bboltWriter.ts";
 import { readDatabase, parseRevisionKey } from "./database.ts";
 import { parseKeyValue, tombstoneKeyBytes } from "./revisions.ts";
@@ -96,10 +96,6 @@ async function listCorruptMembers(bolt: BboltReader): Promise<string[]> {
   return (await readBucketItems(bolt, "alarm"))
     .map(({ key }) => readVarintFields(key, 1, 2))
     .flatMap(([id = 0n, type]) => (type === corruptAlarmType ? [id.toString()] : []));
-}
-
-async function readBucketItems(bolt: BboltReader, name: string): Promise<BboltKeyValue[]> {
-  return (await (await bolt.bucket(name))?.items()) ?? [];
 }
 
 /** Yields all key changes, oldest first, each with its sequence number. */

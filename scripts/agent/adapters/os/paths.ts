@@ -92,6 +92,10 @@ export const paths = {
   /** The revoked serial numbers and the permissions that all open connections are subject to. */
   enforcedRevocations: `${agentRootFolder}/run/etcd-cluster/enforced-revocations.json`,
   enforcedPermissions: `${agentRootFolder}/run/etcd-cluster/enforced-permissions.json`,
+  /** Exists while routing rules keep clients away from etcd. */
+  clientsBlocked: `${agentRootFolder}/run/etcd-cluster/clients-blocked`,
+  /** Held while etcd's users are changed, or clients are blocked, admitted or disconnected. */
+  accessLock: `${agentRootFolder}/run/etcd-cluster/access.lock`,
   /** Id of the etcd process whose connections could not be closed after access was taken away. */
   failedDisconnect: `${agentRootFolder}/run/etcd-cluster/failed-disconnect`,
   statusSocket: `${agentRootFolder}${statusSocketPath}`,
@@ -184,6 +188,8 @@ export const paths = {
   unprovenBackups: `${agentRootFolder}${dataVolumeMountPoint}/upkeep/unproven.json`,
   /** When this member's drills last proved a backup, and last failed. */
   drillTimes: `${agentRootFolder}${dataVolumeMountPoint}/upkeep/drills.json`,
+  /** Exists while the data is not known to enforce access control, and contains the reason. */
+  unenforced: `${agentRootFolder}${dataVolumeMountPoint}/upkeep/unenforced`,
   /** Held while a backup is taken. */
   backupLock: `${agentRootFolder}${backupLockPath}`,
   /** Held while the log archive is replayed for an operator. */

@@ -34,6 +34,7 @@ export type AuthAction =
   | { readonly kind: "disable" }
   | { readonly kind: "addUser"; readonly user: string }
   | { readonly kind: "deleteUser"; readonly user: string }
+  | { readonly kind: "resetPassword"; readonly user: string }
   | { readonly kind: "addRole"; readonly role: string }
   | { readonly kind: "deleteRole"; readonly role: string }
   | { readonly kind: "grantRole"; readonly user: string; readonly role: string }
@@ -70,9 +71,8 @@ export function prefixToKeyRange(prefix: string): { readonly key: string; readon
 
 /**
  * The auth calls to make, in order. Permissions are granted before access control is enabled.
- * Disabling keeps users and roles, so enabling again takes one call. The administrators (agents and
- * operators) exist even while it is disabled: any client may enable it then, and only an
- * administrator could disable it again.
+ * The administrators (agents and operators) exist even while it is disabled: any client may enable
+ * it then, and only an administrator could disable it again.
  */
 export function planAuthActions(facts: EtcdAuthState, desired: AccessControlConfig): AuthAction[] {
   if (!desired.enabled) {

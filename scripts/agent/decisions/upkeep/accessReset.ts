@@ -1,0 +1,134 @@
+/**
+ * Decides whether etcd's users can be trusted, and plans their replacement if not. While access
+ * control is off, any client can make itself root, and can even turn access control on.
+ */
+
+import { createHash } from "node:crypto";
+
+import {
+  etcdRootUser,
+  type AccessControlConfig,
+} from "../../../../components/contract/access/accessControl.ts";
+import {
+  managedRoleName,
+  planAuthActions,
+  type AuthAction,
+  type EtcdAuthState,
+} from "./accessControl.ts";
+
+/**
+ * Why a member does not know that its etcd enforces access control. `newData`: the data is new,
+ * restored or another member's. `wasOff`: this member has seen access control off.
+ */
+export type UnenforcedReason = "newData" | "wasOff";
+
+/** A user's login for the JSON gateway, which is an etcd user of its own. */
+export type GatewayLogin = AccessControlConfig["users"][number] & { readonly password: string };
+
+/** What an agent knows besides etcd's users and the settings. */
+export interface AuthSyncContext {
+  readonly unenforced: UnenforcedReason | undefined;
+  readonly markerRole: string;
+  /** The etcd user of the agent that would make the calls. */
+  readonly ownUser: string;
+  /** Undefined if they are not known. */
+  readonly logins: readonly GatewayLogin[] | undefined;
+}
+
+export interface AuthSyncPlan {
+  readonly isEnabled: boolean;
+  /** Whether the actions replace all users and roles, and turn access control on. */
+  readonly isReset: boolean;
+  /** Empty if etcd enforces the settings. */
+  readonly actions: readonly AuthAction[];
+  /** The marker role is deleted before the actions, or added after them. */
+  readonly marker: "add" | "delete" | "leave";
+}
+
+/**
+ * An empty role that the leader's agent adds once it has turned access control on, and deletes before
+ * it turns it off. Clients cannot forge it, because they do not know the cluster's uid.
+ */
+export function deriveMarkerRole(clusterUid: string): string {
+  const digest = createHash("sha256").update(`access control of ${clusterUid}`).digest("hex");
+  return managedRoleName(`~${digest.slice(0, 32)}`);
+}
+
+export function planAuthSync(
+  facts: EtcdAuthState,
+  desired: AccessControlConfig,
+  { unenforced, markerRole, ownUser, logins }: AuthSyncContext,
+): AuthSyncPlan {
+  const { enabled: isEnabled } = facts;
+  const isMarked = facts.roles.has(markerRole);
+  const withLogins = (
+    more: readonly AccessControlConfig["users"][number][],
+  ): AccessControlConfig => ({
+    ...desired,
+    users: [...desired.users, ...more],
+  });
+  // Data that an older agent stored has no marker role, and keeps its users.
+  const isTrusted = isEnabled && (isMarked || unenforced !== "wasOff");
+  if (desired.enabled && !isTrusted) {
+    const actions = planAuthReset(facts, withLogins(logins ?? []), ownUser);
+    return { isEnabled, isReset: true, actions, marker: "add" };
+  }
+  const roles = new Map([...facts.roles].filter(([role]) => role !== markerRole));
+  const actions = planAuthActions(
+    { ...facts, roles },
+    withLogins(logins ?? listExistingLogins(facts, desired)),
+  );
+  const marker = isMarked === desired.enabled ? "leave" : isMarked ? "delete" : "add";
+  return { isEnabled, isReset: false, actions, marker };
+}
+
+/**
+ * Replaces all users and roles, and turns access control on. The acting agent's user gets an unknown
+ * password instead of being deleted, or a client that turned access control on in between would lock
+ * the agent out. The role root stays too: it always allows everything.
+ */
+function planAuthReset(
+  { enabled, users, roles }: EtcdAuthState,
+  desired: AccessControlConfig,
+  ownUser: string,
+): AuthAction[] {
+  const ownRoles = users.get(ownUser)?.filter((role) => role === etcdRootUser);
+  const kept: EtcdAuthState = {
+    enabled: false,
+    users: new Map(ownRoles === undefined ? [] : [[ownUser, ownRoles]]),
+    roles: new Map(roles.has(etcdRootUser) ? [[etcdRootUser, []]] : []),
+  };
+  // etcd keeps root while access control is on, so a plan that is out of date fails at its first step.
+  const doomed = [...users.keys()]
+    .filter((user) => user !== ownUser)
+    .toSorted((a, b) => Number(b === etcdRootUser) - Number(a === etcdRootUser));
+  return [
+    ...(enabled ? [{ kind: "disable" } as const] : []),
+    ...doomed.map((user) => ({ kind: "deleteUser", user }) as const),
+    ...[...roles.keys()]
+      .filter((role) => role !== etcdRootUser)
+      .map((role) => ({ kind: "deleteRole", role }) as const),
+    ...(ownRoles === undefined ? [] : [{ kind: "resetPassword", user: ownUser } as const]),
+    ...planAuthActions(kept, desired),
+  ];
+}
+
+/** etcd's auth revision after these calls, if no one else has changed anything in between. */
+export function predictAuthRevision(before: string, actions: readonly AuthAction[]): string {
+  return String(BigInt(before) + BigInt(actions.filter(({ kind }) => kind !== "enable").length));
+}
+
+/** The gateway's logins that etcd has for the configured users. */
+function listExistingLogins(
+  facts: EtcdAuthState,
+  { users, passwordKeys = [] }: AccessControlConfig,
+): AccessControlConfig["users"] {
+  if (passwordKeys.length === 0) return [];
+  return users.flatMap(({ name, permissions }) =>
+    [...facts.users]
+      .filter(
+        ([login, own]) => login.startsWith(`${name}~`) && own.includes(managedRoleName(login)),
+      )
+      .map(([login]) => ({ name: login, permissions })),
+  );
+}
