@@ -145,9 +145,9 @@ export async function convergeMember(
     );
   const update = { machine, desired, record, change };
   const act = async (apply: () => Promise<ConvergeOutcome>): Promise<ConvergeOutcome> => {
+    await prepareUpdate(update, running);
     // The agent that ran until now may be an older one, which writes no marker.
     if (running && !old.access.enabled) await writeUnenforcedMarker("wasOff");
-    await prepareUpdate(update, running);
     const outcome = await apply();
     if (outcome.kind === "done") {
       await removeOldArtifacts(desired.config, old);

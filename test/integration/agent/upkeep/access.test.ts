@@ -120,13 +120,13 @@ void describe("access control", { timeout: scaleDeadline(600_000) }, () => {
     assert.deepEqual((await cluster.upkeep(follower)).problems, {});
     assert.equal(await cluster.etcdctlAs("stranger", "put", "/other", "1"), "OK");
     const { exitCode, stderr } = await cluster.agent(
-      leader,
+      follower,
       "verify",
       "--timeout-seconds",
       `${scaleDeadline(2)}`,
     );
     assert.notEqual(exitCode, 0);
-    assert.match(stderr, /access control is off; the leader's upkeep turns it on/);
+    assert.match(stderr, /the leader's agent has yet to turn access control on/);
     const [done = ""] = await leaderDoes();
     assert.match(done, /addUser patroni;.*; access control: enabled$/);
     assert.deepEqual(await leaderDoes(), []);
@@ -187,7 +187,7 @@ void describe("access control", { timeout: scaleDeadline(600_000) }, () => {
     const [done = ""] = await leaderDoes();
     assert.equal(done, `addUser agent-${other}; agent-${other} has the role root`);
     await cluster.etcdctl("m1", "auth", "disable");
-    assert.deepEqual(await leaderDoes(), ["access control: enabled"]);
+    assert.match((await leaderDoes()).join(), /deleteUser somebody;.*; access control: enabled$/);
     await verifyAll();
   });
 
