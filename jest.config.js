@@ -72,7 +72,7 @@ export default {
         "/adapters/etcd/client\\.ts$": `${simulated}/etcd.ts`,
         "/adapters/os/(failpoint|lock|log|process|systemd|timeout)\\.ts$": `${simulated}/machine.ts`,
         "/adapters/machine/(?!etcdEnvironment\\.ts$)|/adapters/volume/grow\\.ts$": `${simulated}/machine.ts`,
-        "/(sharedHashes|clientGate|unenforcedMarker)\\.ts$": `${simulated}/machine.ts`,
+        "/(sharedHashes|clientGate|accessMetadata|unenforcedMarker)\\.ts$": `${simulated}/machine.ts`,
         "/adapters/(volume|datadir)/|/adapters/os/files\\.ts$|/adapters/etcd/snapshot\\.ts$": `${simulated}/disk.ts`,
         "^node:fs(/promises)?$": `${simulated}/disk.ts`,
       },

@@ -256,8 +256,8 @@ export interface EtcdClusterInputs {
    * `enabled`, the common name of the certificate is the user: `users` gives those of
    * `clientCertificates` permissions on the keys that begin with a prefix (`read`, `write` or
    * `readwrite`), and all others have none. Operators and agents have full access. It can be turned
-   * on and off while the cluster runs; the leader's agent does it within a minute, and `up` waits
-   * for it.
+   * on and off while the cluster runs, and `up` waits until a change is in force. Turning it on
+   * deletes all of etcd's users and roles first.
    */
   accessControl?: AccessControlOptions | undefined;
   /** Recovery from a lost quorum or a lost volume. Defaults to automatic recovery. */

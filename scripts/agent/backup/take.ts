@@ -28,6 +28,7 @@ import type { KeyCountAndHash } from "../cluster/memberList.ts";
 import type { VolumeMarker } from "../cluster/volumeMarker.ts";
 import { collectSnapshotVotes, ensureHashableRevision } from "../consistency/liveHash.ts";
 import { compareSnapshotWithMembers, refuseSnapshot } from "./compareSnapshot.ts";
+import { buildAccessMetadata } from "./accessMetadata.ts";
 import { buildCopyMetadata } from "./store.ts";
 import { NonRetryableError } from "../../../components/contract/util/retry.ts";
 import { noteUnprovenBackup } from "./unproven.ts";
@@ -105,6 +106,7 @@ async function snapshotAndUpload(machine: Machine, reason: string): Promise<Back
         "cluster-uid": marker.clusterUid,
         ...buildCopyMetadata(config),
         ...buildKeyHashMetadata(keys),
+        ...(await buildAccessMetadata(file)),
       };
       const unproven = doubt === undefined ? undefined : new UnprovenBackupError(backup, doubt);
       if (unproven) await noteUnprovenBackup({ key: backup.key, reason: unproven.message });

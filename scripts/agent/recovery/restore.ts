@@ -19,7 +19,7 @@ import { stopEtcd } from "../adapters/os/systemd.ts";
 import { formatAndMountBlankVolume } from "../adapters/volume/device.ts";
 import { removeJoinIntent } from "../adapters/volume/filesystem.ts";
 import { withScratchFolder } from "../adapters/volume/scratch.ts";
-import { markNewData } from "../adapters/volume/unenforcedMarker.ts";
+import { markRestoredData } from "../backup/accessMetadata.ts";
 import { checkDownloadedFile } from "../backup/store.ts";
 import { buildPeerUrl } from "../cluster/memberList.ts";
 import type { ClusterRecord } from "../cluster/record.ts";
@@ -64,6 +64,9 @@ export async function restoreMemberData(
     const intent = `${JSON.stringify(getMemberIdentity(context, record))}\n`;
     await withFailpoints("restore:intent", () => writeFileDurably(paths.restoringIntent, intent));
   }
+  if (record.source.kind === "snapshot") {
+    await markRestoredData(context.machine.bucket, record.source.key);
+  }
   const joined = await withFailpoints("restore:join", () =>
     markMemberJoined(context.machine.bucket, getStartingMember(context), record.generation),
   );
@@ -71,7 +74,6 @@ export async function restoreMemberData(
   await withFailpoints("restore:marker", () =>
     writeFileDurably(joinPath(paths.restoring, "etcd-cluster.json"), `${JSON.stringify(marker)}\n`),
   );
-  await markNewData();
   await withFailpoints("restore:rename", async () => {
     // The rename fails unless the target is missing or an empty folder.
     await rmdir(paths.data).catch(() => undefined);

@@ -13,6 +13,7 @@ import { restoreSnapshot } from "../adapters/etcd/snapshot.ts";
 import { withFailpoints } from "../adapters/os/failpoint.ts";
 import { logLine } from "../adapters/os/log.ts";
 import { paths } from "../adapters/os/paths.ts";
+import { readAccessMetadata } from "../backup/accessMetadata.ts";
 import { readNearbyBackupReadings } from "../backup/readings.ts";
 import { checkDownloadedFile, fetchBackup, fetchVerifiedSnapshot } from "../backup/store.ts";
 import type { LogPosition } from "../cluster/logPosition.ts";
@@ -97,7 +98,13 @@ async function makeSourceFromBackup(
       fetchBackup(context.machine.bucket, backup, file, paths.etcdFolder),
     ),
   );
-  return uploadAndVerifySource(context, { file, sha256: backup.sha256 }, backup.rank, folder);
+  const metadata = await readAccessMetadata(context.machine.bucket, backup.key);
+  return uploadAndVerifySource(
+    context,
+    { file, sha256: backup.sha256, metadata },
+    backup.rank,
+    folder,
+  );
 }
 
 /**
@@ -128,9 +135,9 @@ async function makeSourceFromArchive(
       `the log up to entry ${cut.index} leads to revision ${recovered.revision}, not ${cut.revision}: nothing was restored`,
     );
   }
-  return recovered === undefined
-    ? undefined
-    : uploadAndVerifySource(context, { ...recovered, mismatch }, end, folder);
+  if (recovered === undefined) return undefined;
+  const metadata = await readAccessMetadata(bucket, backup.key);
+  return uploadAndVerifySource(context, { ...recovered, mismatch, metadata }, end, folder);
 }
 
 /**
@@ -139,7 +146,12 @@ async function makeSourceFromArchive(
  */
 export async function uploadAndVerifySource(
   context: SourceContext,
-  { file, sha256, mismatch }: SnapshotFile,
+  {
+    file,
+    sha256,
+    mismatch,
+    metadata,
+  }: SnapshotFile & { readonly metadata?: Readonly<Record<string, string>> },
   rank: LogPosition,
   folder: string,
 ): Promise<VerifiedSource> {
@@ -155,7 +167,7 @@ export async function uploadAndVerifySource(
   const ended = Promise.allSettled([tried]);
   let key: string;
   try {
-    key = await uploadSource(context, file, sha256);
+    key = await uploadSource(context, file, sha256, metadata);
   } finally {
     // Wait after a failed upload too, because the caller then removes the folder.
     await runRecoveryStep("finishing the test restore", () => ended);
@@ -176,13 +188,14 @@ export async function uploadSource(
   { machine }: Pick<ActionContext, "machine">,
   file: string,
   sha256: string,
+  metadata: Readonly<Record<string, string>> = {},
 ): Promise<string> {
   const { bucket } = machine;
   const key = buildSourceKey(sha256);
   const upload = (to: string) =>
     withFailpoints("propose:upload", () =>
       runRecoveryStep("uploading the data", (onProgress) =>
-        bucket.upload(to, file, { sha256, onProgress }),
+        bucket.upload(to, file, { sha256, metadata, onProgress }),
       ),
     );
   // Retry while S3 throttles, because a failure here would repeat the whole replay and upload.

@@ -17,6 +17,8 @@ export const growFileSystem = nothing;
 export const runOrThrow = nothing;
 export const fetchRevokedClients = nothing;
 export const markNewData = nothing;
+export const markRestoredData = nothing;
+export const readAccessMetadata = (): Promise<object> => done({});
 export const blockClientsBeforeStart = nothing;
 export const refreshRevocationList = nothing;
 export const installPrivateKeys = nothing;

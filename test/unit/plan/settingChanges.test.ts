@@ -46,6 +46,9 @@ test.each([
     lastCompleted: { settings, inputs: {} },
   });
   expect(message?.endsWith("all clients have to reconnect.")).toBe(reconnects);
+  expect(message?.includes("first deletes all of etcd's users and roles")).toBe(
+    path === "accessControl.enabled" && to === "true",
+  );
 });
 
 test("a revocation in an upgrade names the restarts", () => {

@@ -18,7 +18,8 @@ import {
 
 /**
  * Why a member does not know that its etcd enforces access control. `newData`: the data is new,
- * restored or another member's. `wasOff`: this member has seen access control off.
+ * restored or another member's. `wasOff`: access control may have been off since the data last had
+ * the marker role, so it counts only with that role.
  */
 export type UnenforcedReason = "newData" | "wasOff";
 
@@ -45,13 +46,15 @@ export interface AuthSyncPlan {
   readonly marker: "add" | "delete" | "leave";
 }
 
+export const markerRolePrefix = managedRoleName("~");
+
 /**
  * An empty role that the leader's agent adds once it has turned access control on, and deletes before
  * it turns it off. Clients cannot forge it, because they do not know the cluster's uid.
  */
 export function deriveMarkerRole(clusterUid: string): string {
   const digest = createHash("sha256").update(`access control of ${clusterUid}`).digest("hex");
-  return managedRoleName(`~${digest.slice(0, 32)}`);
+  return `${markerRolePrefix}${digest.slice(0, 32)}`;
 }
 
 export function planAuthSync(

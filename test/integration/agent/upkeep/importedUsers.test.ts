@@ -44,6 +44,13 @@ for (const version of Object.keys(etcdGoModules) as EtcdVersion[]) {
     ]) {
       await cluster.etcdctl("m1", ...line.split(" "));
     }
+    const backup = responses.backupResponseSchema.parse(
+      await callAgent("backup", "--reason", "planned"),
+    );
+    const prepared = await callAgent("prepare", "--copy", backup.key);
+    const { source } = responses.prepareResponseSchema.parse(prepared);
+    // A restore must not trust the access control that a client has turned on.
+    assert.equal(cluster.cloud.objectMetadata.get(source?.key ?? "")?.["marker-role"], "required");
     const permissions = [{ prefix: "/app/", access: "read" }];
     cluster.desire({ enabled: true, users: [{ name: "app", permissions }] });
     assert.equal((await cluster.upkeep("m1")).problems["access"], undefined);

@@ -158,6 +158,21 @@ test("members at their connection limit count for the quorum", () => {
   assert.equal(chooseReplacementMethod(diagnosis.members[0]), "agent");
 });
 
+const blocked = { ...healthy, areClientsBlocked: true };
+
+test("members that block clients count for the quorum, and are named", () => {
+  const { diagnosis, next } = examine([blocked, blocked, blocked]);
+  assert.deepEqual(
+    [diagnosis.verdict, diagnosis.isAllWell, diagnosis.members[0]?.cause],
+    ["clientsBlocked", false, "clientsBlocked"],
+  );
+  assert.equal(chooseReplacementMethod(diagnosis.members[0]), "agent");
+  assert.deepEqual(
+    next.map(({ command }) => shorten(command)),
+    [wait, "runbook clients-are-blocked"],
+  );
+});
+
 const clusters: [string, State[], string][] = [
   ["serves, but m3 accepts no new connection", onM3(atLimit), "runbook too-many-connections"],
   [
