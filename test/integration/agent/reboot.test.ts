@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { X509Certificate } from "node:crypto";
-import { rmSync } from "node:fs";
+import { existsSync, rmSync } from "node:fs";
 import { after, describe, it } from "node:test";
 import { readWal } from "../../../scripts/agent/adapters/datadir/wal/log.ts";
 import { RebootedMachine } from "../../support/agent/rebootedMachine.ts";
@@ -86,6 +86,17 @@ describe("etcd starts", { concurrency: 3 }, () => {
     second.cloud.chooseFault = () => 503;
     await start(second);
     assert.deepEqual([served, first, second].map(isRevoked), [false, true, true]);
+  });
+
+  it("behind a block, if access control is not enforced yet, also without AWS", async () => {
+    const first = served.reboot();
+    first.publish({}, { enabled: true, users: [] });
+    await start(first);
+    const second = first.reboot();
+    second.write("var/lib/etcd/upkeep/unenforced", "newData");
+    second.cloud.chooseFault = () => 503;
+    await start(second);
+    assert.ok(existsSync(`${second.root}/run/etcd-cluster/clients-blocked`));
   });
 
   it("once, and as before, if the keys of an interrupted update cannot be fetched", async () => {

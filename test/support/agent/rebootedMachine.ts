@@ -103,11 +103,15 @@ export class RebootedMachine {
     return JSON.parse(this.read(`etc/etcd-cluster/config/${sha256}.json`)) as MemberConfig;
   }
 
-  /** Publishes a desired state with other certificates, and returns its hash. */
-  publish(changes: Partial<MemberConfig["certificates"]>): string {
+  /** Publishes a desired state with other certificates or access, and returns its hash. */
+  publish(
+    changes: Partial<MemberConfig["certificates"]>,
+    access = this.readConfig().access,
+  ): string {
     const config = this.readConfig();
     const text = JSON.stringify({
       ...config,
+      access,
       certificates: { ...config.certificates, ...changes },
     });
     const sha256 = createHash("sha256").update(text).digest("hex");
