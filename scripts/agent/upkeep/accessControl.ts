@@ -23,6 +23,7 @@ import type {
   KeyRangePermission,
 } from "../decisions/upkeep/accessControl.ts";
 import {
+  batchAuthActions,
   deriveMarkerRole,
   planAuthSync,
   predictAuthRevision,
@@ -94,8 +95,8 @@ export async function syncUsersAndRoles(calls: AuthCalls, goal: AuthGoal): Promi
   if (isReset) await writeUnenforcedMarker("wasOff");
   if (marker === "delete") await calls.auth.roleDelete({ role: markerRole }, calls.bounded());
   const passwords = new Map(goal.logins?.map(({ name, password }) => [name, password]));
-  for (const action of actions) {
-    await applyAuthAction(calls, action, passwords);
+  for (const batch of batchAuthActions(actions)) {
+    await Promise.all(batch.map((action) => applyAuthAction(calls, action, passwords)));
   }
   if (isReset && (await queryAuthStatus(calls)).revision !== predictAuthRevision(revision, actions))
     throw new Error("a client changed etcd's users while they were being replaced");
@@ -116,24 +117,27 @@ export async function readUsers({
   auth,
   bounded,
 }: Pick<AuthCalls, "auth" | "bounded">): Promise<EtcdAuthState["users"]> {
-  const users = new Map<string, readonly string[]>();
-  for (const name of (await auth.userList(bounded())).users) {
-    users.set(name, (await auth.userGet({ name }, bounded())).roles);
-  }
-  return users;
+  const { users } = await auth.userList(bounded());
+  const readUser = async (name: string): Promise<[string, readonly string[]]> => [
+    name,
+    (await auth.userGet({ name }, bounded())).roles,
+  ];
+  return new Map(await Promise.all(users.map(readUser)));
 }
 
 export async function readAuthState(
   { auth, bounded }: AuthCalls,
   enabled: boolean,
 ): Promise<EtcdAuthState> {
-  const users = await readUsers({ auth, bounded });
-  const roles = new Map<string, readonly KeyRangePermission[]>();
-  for (const role of (await auth.roleList(bounded())).roles) {
-    const { perm } = await auth.roleGet({ role }, bounded());
-    roles.set(role, perm.map(parseEtcdPermission));
-  }
-  return { enabled, users, roles };
+  const readRole = async (role: string): Promise<[string, readonly KeyRangePermission[]]> => [
+    role,
+    (await auth.roleGet({ role }, bounded())).perm.map(parseEtcdPermission),
+  ];
+  const [users, roles] = await Promise.all([
+    readUsers({ auth, bounded }),
+    auth.roleList(bounded()).then((list) => Promise.all(list.roles.map(readRole))),
+  ]);
+  return { enabled, users, roles: new Map(roles) };
 }
 
 function parseEtcdPermission(perm: {

@@ -46,6 +46,17 @@ export interface AuthSyncPlan {
   readonly marker: "add" | "delete" | "leave";
 }
 
+const creationOrder: readonly AuthAction["kind"][] = [
+  "addRole",
+  "addUser",
+  "grant",
+  "grantRole",
+  "enable",
+];
+
+/** etcd hashes each new password for about 0.1 s, and a batch has to end within a call's deadline. */
+const maxBatchCalls = 12;
+
 export const markerRolePrefix = managedRoleName("~");
 
 /**
@@ -112,8 +123,26 @@ function planAuthReset(
       .filter((role) => role !== etcdRootUser)
       .map((role) => ({ kind: "deleteRole", role }) as const),
     ...(ownRoles === undefined ? [] : [{ kind: "resetPassword", user: ownUser } as const]),
-    ...planAuthActions(kept, desired),
+    ...planAuthActions(kept, desired).toSorted(
+      (a, b) => creationOrder.indexOf(a.kind) - creationOrder.indexOf(b.kind),
+    ),
   ];
+}
+
+/** Groups the calls that may be made at once, because each waits for a write to raft's log. */
+export function batchAuthActions(actions: readonly AuthAction[]): AuthAction[][] {
+  const batches: AuthAction[][] = [];
+  for (const action of actions) {
+    const batch = batches.at(-1) ?? [];
+    const [first] = batch;
+    const isRootDeletion = first?.kind === "deleteUser" && first.user === etcdRootUser;
+    if (first?.kind === action.kind && !isRootDeletion && batch.length < maxBatchCalls) {
+      batch.push(action);
+    } else {
+      batches.push([action]);
+    }
+  }
+  return batches;
 }
 
 /** etcd's auth revision after these calls, if no one else has changed anything in between. */

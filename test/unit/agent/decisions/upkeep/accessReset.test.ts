@@ -2,6 +2,7 @@
 
 import { managedRoleName } from "../../../../../scripts/agent/decisions/upkeep/accessControl.ts";
 import {
+  batchAuthActions,
   deriveMarkerRole,
   planAuthSync,
 } from "../../../../../scripts/agent/decisions/upkeep/accessReset.ts";
@@ -51,7 +52,16 @@ test("a reset deletes root first, and keeps the acting agent's user", () => {
     { kind: "resetPassword", user: "agent-m1" },
     { kind: "addUser", user: "root" },
   ]);
-  expect(actions.at(-1)).toEqual({ kind: "enable" });
+  expect(batchAuthActions(actions).map((batch) => [batch[0]?.kind, batch.length])).toEqual([
+    ["disable", 1],
+    ["deleteUser", 1],
+    ["deleteUser", 1],
+    ["deleteRole", 1],
+    ["resetPassword", 1],
+    ["addUser", 8],
+    ["grantRole", 8],
+    ["enable", 1],
+  ]);
 });
 
 test("turning it off deletes the marker role, which clients could read afterwards", () => {
