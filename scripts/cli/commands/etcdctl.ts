@@ -15,7 +15,7 @@ import {
 } from "../../../components/contract/names/machinePaths.ts";
 import { tcpPorts } from "../../../components/contract/names/ports.ts";
 import {
-  packLongCommand,
+  packCommandIntoVariables,
   parseEtcdctlArguments,
   type EtcdctlInvocation,
 } from "../remote/etcdctlArguments.ts";
@@ -107,9 +107,6 @@ export function buildDefragCommand(
   return ["python3", "-c", readRemoteProgram("defragment.py"), plan, ...etcdctl, ...others];
 }
 
-/** The environment variable that carries client certificates and keys to run-etcdctl.py. */
-const clientTlsEnvName = "LC_ETCD_CLIENT";
-
 const relayedVariablesSchema = z.record(z.string().regex(/^ETCD_WATCH_[A-Z_]+$/), z.string());
 
 /** Runs the program of `watch` on this machine; returns its exit code. */
@@ -183,19 +180,14 @@ async function runEtcdctlOnMember(
   );
   const standIn = program.length > 0 ? ["python3", "-c", readRemoteProgram("ask-program.py")] : [];
   const args = call.locksForProgram ? buildLockArguments(call) : [...call.args, ...standIn];
-  const packed = packLongCommand(
+  const variables = packCommandIntoVariables(
     call.defragments
       ? buildDefragCommand(etcdctl, defaults, call, names, host)
       : [...etcdctl, ...defaults, ...args],
+    collectTlsFiles(call, stack),
   );
   const mode = call.readsInput ? "input" : "control";
-  const command = ["python3", "-c", readRemoteProgram("run-etcdctl.py"), mode, ...packed.words];
-  const variables = {
-    ...packed.variables,
-    [clientTlsEnvName]: Buffer.from(JSON.stringify(collectTlsFiles(call, stack))).toString(
-      "base64url",
-    ),
-  };
+  const command = ["python3", "-c", readRemoteProgram("run-etcdctl.py"), mode];
   const [input, cancel, messages] = [new PassThrough(), new AbortController(), [] as string[]];
   const send = (line: string): void => void input.write(`${line}\n`);
   const close = (code: number): void => {

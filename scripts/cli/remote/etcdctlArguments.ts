@@ -124,20 +124,20 @@ export function parseEtcdctlArguments(typed: readonly string[]): EtcdctlInvocati
   };
 }
 
-/** Linux limits each argument and variable to 128 KiB, and ssh's whole command is one argument. */
-const maxPackedLength = 64 * 1024;
+/** Linux limits each variable to 128 KiB. */
+const maxVariableLength = 64 * 1024;
 
 /**
- * Moves a command that is too long for ssh into variables, from which run-etcdctl.py takes it in
- * place of the word `-`. They are in base64url, because sudo drops a value with a slash.
+ * Packs a command for run-etcdctl.py into variables, because sudo logs its arguments, but not the
+ * variables that it passes on. They are in base64url, because sudo drops a value with a slash.
+ *
+ * @param files the content of TLS files, by the word that names them
  */
-export function packLongCommand(words: readonly string[]): {
-  readonly words: readonly string[];
-  readonly variables: Readonly<Record<string, string>>;
-} {
-  const packed = Buffer.from(JSON.stringify(words)).toString("base64url");
-  if (packed.length <= maxPackedLength) return { words, variables: {} };
-  const parts = packed.match(RegExp(`.{1,${maxPackedLength}}`, "g")) ?? [];
-  const entries = parts.map((part, at) => [`LC_ETCD_WORDS_${at}`, part] as const);
-  return { words: ["-"], variables: Object.fromEntries(entries) };
+export function packCommandIntoVariables(
+  words: readonly string[],
+  files: Readonly<Record<string, string>>,
+): Record<string, string> {
+  const packed = Buffer.from(JSON.stringify({ words, files })).toString("base64url");
+  const parts = packed.match(RegExp(`.{1,${maxVariableLength}}`, "g")) ?? [];
+  return Object.fromEntries(parts.map((part, at) => [`LC_ETCD_COMMAND_${at}`, part]));
 }

@@ -2,15 +2,15 @@
 # stops it when the connection ends: otherwise a lock or a lease would outlive the connection. In
 # `control` mode, each input line is a signal for etcdctl (`-2`), a heartbeat (empty), or is passed
 # on to descriptor 9, for the programs that run under this one.
+# sudo logs its arguments, so the command comes in variables (see `packCommandIntoVariables`).
+# Arguments: the mode, then words to append to the command.
 import base64, json, os, select, signal, sys
 HEARTBEAT_TIMEOUT_SECONDS = 40
-mode, words, packed = sys.argv[1], sys.argv[2:], os.environ.pop("LC_ETCD_CLIENT", None)
-if words[0] == "-":
-    # The command was too long for ssh's arguments, and has come in numbered variables.
-    parts = [os.environ.pop("LC_ETCD_WORDS_%d" % at, "") for at in range(len(os.environ))]
-    if not parts[0]:
-        sys.exit("this machine's sshd does not accept LC_ETCD_WORDS_0: give the value on standard input")
-    words[:1] = json.loads(base64.urlsafe_b64decode("".join(parts) + "=="))
+packed = "".join([os.environ.pop("LC_ETCD_COMMAND_%d" % at, "") for at in range(len(os.environ))])
+if not packed:
+    sys.exit("etcdctl was not run, because LC_ETCD_COMMAND_0 has not arrived: this machine's sshd (AcceptEnv) and sudo (env_check) must pass on LC_*, as Debian's do. Restore that, or use `etcd-cluster connect`")
+command = json.loads(base64.urlsafe_b64decode(packed + "=="))
+mode, words = sys.argv[1], command["words"] + sys.argv[2:]
 
 
 def forward_control_lines():
@@ -48,9 +48,7 @@ if os.fork() == 0:
             os.kill(pid, signal.SIGTERM)
     finally:
         os._exit(0)
-if packed is None:
-    print("this machine's sshd does not accept LC_ETCD_CLIENT: using its agent's certificate", file=sys.stderr)
-for word, text in json.loads(base64.urlsafe_b64decode((packed or "e30") + "==")).items():
+for word, text in command["files"].items():
     file = os.memfd_create("client", 0)
     os.write(file, text.encode())
     words[words.index(word)] = "%s=/proc/self/fd/%d" % (word.split("=")[0], file)

@@ -36,10 +36,10 @@ def relocate(packed):
     return text.encode("latin1")
 words = relocate(sys.argv[-1].split()[-1])
 env = {name: os.environ[name] for name in os.environ if name.startswith(("LC_", "PATH"))}
-if "LC_ETCD_WORDS_0" in env:
+if "LC_ETCD_COMMAND_0" in env:
     # The paths come first. Spaces in the JSON keep this part at whole groups of base64.
-    first = relocate(env["LC_ETCD_WORDS_0"])
-    env["LC_ETCD_WORDS_0"] = base64.urlsafe_b64encode(b" " * (-len(first) % 3) + first).decode()
+    first = relocate(env["LC_ETCD_COMMAND_0"] + "==")
+    env["LC_ETCD_COMMAND_0"] = base64.urlsafe_b64encode(b" " * (-len(first) % 3) + first).decode()
 child = subprocess.Popen(json.loads(words), stdin=subprocess.PIPE, bufsize=0, env=env,
     cwd="${ends.folder}/member", start_new_session=True)
 def pump():

@@ -18,13 +18,23 @@ import type { Member } from "./etcdProcesses.ts";
 import { Ends, noFsyncFlag } from "./moveEnds.ts";
 import { prepareTlsListener } from "./tlsFlags.ts";
 
-/** Runs a login's command with the machine's paths replaced. */
+/**
+ * Runs a login's command with the machine's paths replaced, and logs it in `logins`, as sudo would.
+ * While the file `no-variables` exists, it drops the command's variables.
+ */
 const buildLoginProgram = (folder: string, places: object): string => `#!/usr/bin/env python3
 import base64, json, os
-text = base64.b64decode(os.environ["SSH_ORIGINAL_COMMAND"].split()[-1]).decode()
-for old, new in ${JSON.stringify(places)}.items(): text = text.replace(old, new)
+def relocate(packed):
+    text = base64.urlsafe_b64decode(packed + "==").decode()
+    for old, new in ${JSON.stringify(places)}.items(): text = text.replace(old, new)
+    return text
+print(os.environ["SSH_ORIGINAL_COMMAND"], file=open("${folder}/logins", "a"), flush=True)
+command = relocate(os.environ.pop("LC_ETCD_COMMAND_0"))
+if not os.path.exists("${folder}/no-variables"):
+    os.environ["LC_ETCD_COMMAND_0"] = base64.urlsafe_b64encode(command.encode()).decode()
+words = json.loads(relocate(os.environ["SSH_ORIGINAL_COMMAND"].split()[-1]))
 os.environ["PATH"] = "${folder}:${process.env["PATH"] ?? ""}"
-os.execvp(json.loads(text)[0], json.loads(text))
+os.execvp(words[0], words)
 `;
 
 /** Logs each defragmentation in `defrags`, and holds it up while the file `hold` exists. */
@@ -104,7 +114,7 @@ export async function startSshCluster() {
     /** Runs plain etcdctl. */
     etcdctl: (...args: string[]) => processes.etcdctl(members[0] as Member, ...args),
     /** Starts `etcd-cluster etcdctl`, as the leader of a process group. */
-    async start(args: readonly string[], { input = "", downMbit = Infinity } = {}) {
+    async start(args: readonly string[], { input = "", downMbit = Infinity, env = {} } = {}) {
       const link = ends.closing(new NetworkLink({ rttMs: 0, downMbit }));
       const port = await link.forwardPort({ host: "127.0.0.1", port: sshd.port });
       const child = execa(process.execPath, ["--no-warnings", shippedCommand, "etcdctl", ...args], {
@@ -118,6 +128,7 @@ export async function startSshCluster() {
           AWS_MAX_ATTEMPTS: "1",
           LINK_PORT: String(port),
           PATH: `${folder}:${process.env["PATH"] ?? ""}`,
+          ...env,
         },
       });
       ends.closing({ close: () => child.kill("SIGKILL") });
