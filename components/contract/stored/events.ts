@@ -27,8 +27,8 @@ export type CommandOutcome = "started" | "done" | "refused" | "notConfirmed" | "
 /** An event that has no timestamp yet. */
 export type PendingEvent = readonly [kind: ClusterEventKind, text: string];
 
-/** Maximum characters in an event's text, and maximum events in one S3 object. */
-export const clusterEventLimits = { text: 300, perObject: 100 } as const;
+/** Maximum characters in an event's text, events in one S3 object, and revisions in an event. */
+export const clusterEventLimits = { text: 300, perObject: 100, revisions: 50_000 } as const;
 
 /** An entry of the event log. `at` is Unix time in milliseconds, by the writer's clock. */
 export interface ClusterEvent {
@@ -38,6 +38,15 @@ export interface ClusterEvent {
   readonly text: string;
   /** Set for CLI commands: a `CommandOutcome`, or an outcome that a newer release has added. */
   readonly outcome?: string | undefined;
+  /** Set for CLI commands: the named operator, or else the AWS caller and the local account. */
+  readonly person?: string | undefined;
+  /** Set for `etcdctl`: its command, such as `put` or `lease revoke`. */
+  readonly verb?: string | undefined;
+  /**
+   * The revisions that etcd has reported for a CLI command's own writes. They are not in `text`,
+   * because readers take a changed text for an overwritten event.
+   */
+  readonly revisions?: readonly number[] | undefined;
 }
 
 /** The content of one S3 object of the event log. */
@@ -48,6 +57,9 @@ export const eventBatchSchema = z
       kind: z.string().regex(/^[a-zA-Z]{1,16}$/),
       text: z.string(),
       outcome: z.string().max(32).optional(),
+      person: z.string().optional(),
+      verb: z.string().optional(),
+      revisions: z.array(z.int()).optional(),
     }),
   )
   .max(clusterEventLimits.perObject + 1);

@@ -39,14 +39,14 @@ export async function listCommandEventVersions(
 /** The content of an object; undefined if it cannot be read. */
 type EventBatch = readonly ClusterEvent[] | undefined;
 
-/** Returns the first version, with the first outcome that a later one adds to it. */
+/** Returns the first version, with the first outcome and revisions that a later one adds to it. */
 export function chooseOriginalEvents(versions: readonly EventBatch[]): {
   readonly original: EventBatch;
   readonly isOverwritten: boolean;
 } {
   const [first] = versions;
   const formatAsStarted = (batch: EventBatch): string =>
-    JSON.stringify(batch?.map((event) => ({ ...event, outcome: "started" })));
+    JSON.stringify(batch?.map((event) => ({ ...event, outcome: "started", revisions: undefined })));
   const original =
     versions.find(
       (each) =>

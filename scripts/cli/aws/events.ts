@@ -63,12 +63,15 @@ async function listEventKeys(
 /**
  * Reads the events of all members, removed ones included. A compromised member can forge events
  * under its own name.
+ *
+ * @param authors whose events to read
  */
 export async function readClusterEvents(
   client: S3Client,
   bucket: string,
   since: number,
   until = Infinity,
+  authors: readonly string[] = [...allMemberNames, cliEventWriter],
 ): Promise<ClusterEventListing> {
   const events: EventWithAuthor[] = [];
   const problems: string[] = [];
@@ -112,7 +115,7 @@ export async function readClusterEvents(
       );
     }
   };
-  await Promise.all([...allMemberNames, cliEventWriter].map(readAll));
+  await Promise.all(authors.map(readAll));
   return { events: events.sort((a, b) => a.at - b.at || a.by.localeCompare(b.by)), problems };
 }
 
@@ -128,11 +131,12 @@ function readUserName(): string {
 /** Returns a function that records a command's outcome as one event; each call overwrites it. */
 export function createCommandEventWriter(
   Bucket: string,
-  command: string,
+  { words, verb }: { readonly words: string; readonly verb: string | undefined },
   callerArn: string,
   operator?: string,
-): (outcome: CommandOutcome) => Promise<void> {
+): (outcome: CommandOutcome, revisions?: readonly number[]) => Promise<void> {
   const at = Date.now();
+  const command = verb === undefined ? words : `${words} ${verb}`;
   const who = `${callerArn.split(":").at(-1) ?? "?"} (${readUserName()} on ${hostname()})`;
   const text = `${command}, by ${operator === undefined ? "" : `${operator} as `}${who}`.slice(
     0,
@@ -140,8 +144,12 @@ export function createCommandEventWriter(
   );
   const Key = buildEventObjectKey(cliEventWriter, at, randomBytes(4).toString("hex"));
   const client = createS3Client();
-  return async (outcome) => {
-    const Body = JSON.stringify([{ at, kind: "command", text, outcome } satisfies ClusterEvent]);
+  const person = (operator ?? who).slice(0, clusterEventLimits.text);
+  return async (outcome, written = []) => {
+    const revisions =
+      written.length === 0 ? undefined : written.slice(0, clusterEventLimits.revisions);
+    const event: ClusterEvent = { at, kind: "command", text, outcome, person, verb, revisions };
+    const Body = JSON.stringify([event]);
     const limit = { abortSignal: AbortSignal.timeout(5000) };
     await client.send(new PutObjectCommand({ Bucket, Key, Body }), limit);
   };

@@ -20,6 +20,7 @@ import {
   type EtcdctlInvocation,
 } from "../remote/etcdctlArguments.ts";
 import { buildEtcdctlReport } from "../remote/etcdctlReport.ts";
+import { buildTracedCommand, createTraceRewriter, planWriteTrace } from "../remote/etcdctlTrace.ts";
 import {
   buildLockArguments,
   LockedProgram,
@@ -27,6 +28,7 @@ import {
 } from "../remote/lockedProgram.ts";
 import { verifySavedSnapshot } from "../remote/savedSnapshot.ts";
 import { SshSession, sshFailureExitCode } from "../remote/sshSession.ts";
+import { commandContext } from "../stack/context.ts";
 import { requireMember, findClientTls, type ClusterStackOutputs } from "../stack/outputs.ts";
 import { addStackFlagsToCommands } from "../stack/suggestedCommands.ts";
 import { decodeText } from "../terminal/decodeText.ts";
@@ -180,12 +182,13 @@ async function runEtcdctlOnMember(
   );
   const standIn = program.length > 0 ? ["python3", "-c", readRemoteProgram("ask-program.py")] : [];
   const args = call.locksForProgram ? buildLockArguments(call) : [...call.args, ...standIn];
-  const variables = packCommandIntoVariables(
-    call.defragments
-      ? buildDefragCommand(etcdctl, defaults, call, names, host)
-      : [...etcdctl, ...defaults, ...args],
-    collectTlsFiles(call, stack),
-  );
+  const trace = planWriteTrace(call, Object.keys(names), process.env);
+  const words = call.defragments
+    ? buildDefragCommand(etcdctl, defaults, call, names, host)
+    : trace === undefined
+      ? [...etcdctl, ...defaults, ...args]
+      : buildTracedCommand([...etcdctl, ...defaults], call, trace);
+  const variables = packCommandIntoVariables(words, collectTlsFiles(call, stack));
   const mode = call.readsInput ? "input" : "control";
   const command = ["python3", "-c", readRemoteProgram("run-etcdctl.py"), mode];
   const [input, cancel, messages] = [new PassThrough(), new AbortController(), [] as string[]];
@@ -218,9 +221,12 @@ async function runEtcdctlOnMember(
     if (call.defragments) send("0");
     updateReport();
   };
+  const hasTerminal = call.readsInput && process.stdin.isTTY && process.stdout.isTTY;
+  const recordRevision = (revision: number): void => void commandContext.revisions.push(revision);
   const control = {
     ...(call.readsInput ? {} : { input }),
     cancel: cancel.signal,
+    rewrite: trace && createTraceRewriter(trace, hasTerminal, recordRevision),
     *filter(line: unknown): Generator<string> {
       const [text = "", message] = String(line).split(RegExp(`${controlLinePrefix}(.*)`, "s"));
       if (message !== undefined) receive(message);
@@ -298,6 +304,7 @@ export async function runEtcdctlCommand(
     throw new UsageError(`a member's etcdctl cannot read ${call.offlinePath}: run etcdutl here`);
   }
   warnIfLockTtlIsRaised(call);
+  commandContext.verb = call.verb;
   const { stack, session } = await openCluster();
   const candidates =
     member === undefined

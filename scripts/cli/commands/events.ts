@@ -27,6 +27,14 @@ const outcomeLabels = new Map([
   ["checked", "only checked"],
 ]);
 
+/** Abbreviates a long list, which `--json` has in full. */
+function describeRevisions(revisions: readonly number[] = []): string {
+  const { length } = revisions;
+  if (length === 0) return "";
+  if (length > 3) return `, ${length} revisions from ${revisions[0]} to ${revisions.at(-1)}`;
+  return `, ${length === 1 ? "revision" : "revisions"} ${revisions.join(", ")}`;
+}
+
 export async function runEventsCommand(options: EventsCommandOptions): Promise<number> {
   const { since, until } = parseTimeRangeOptions(options);
   const stack = await readStackOutputs();
@@ -44,11 +52,13 @@ export async function runEventsCommand(options: EventsCommandOptions): Promise<n
   );
   const events = [...stored.events, ...ended.flat()].sort((a, b) => a.at - b.at);
   const found = { events, problems: [...stored.problems, ...failures] };
-  const rows = found.events.map(({ at, by, kind, text, outcome }) => [
+  const rows = found.events.map(({ at, by, kind, text, outcome, revisions }) => [
     new Date(at).toISOString().replace(/\.\d+/, ""),
     by,
     kind,
-    outcome === undefined ? text : `${text}: ${outcomeLabels.get(outcome) ?? outcome}`,
+    outcome === undefined
+      ? text
+      : `${text}: ${outcomeLabels.get(outcome) ?? outcome}${describeRevisions(revisions)}`,
   ]);
   const emptyText =
     stored.problems.length === 0 ? "no events in this period" : "no events could be read";

@@ -1,8 +1,8 @@
 /** `history`: lists key changes from the log archive. */
 
 import type { AgentResponse } from "../../../components/contract/api/agentApi.ts";
-import type { KeyHistoryEntry } from "../../../components/contract/api/pastKeys.ts";
 import { describeReplayMismatch } from "../../../components/contract/api/replayMismatch.ts";
+import { addPeopleToChanges, readCommandEvents, type TracedKeyChange } from "../aws/writers.ts";
 import {
   formatKeyChangeRow,
   parseKeySelection,
@@ -14,10 +14,13 @@ import { addStackFlagsToCommands } from "../stack/suggestedCommands.ts";
 import { formatTable } from "../terminal/table.ts";
 import { formatIsoTime, parseTimeRangeOptions } from "../terminal/time.ts";
 import { printResult, printJson, printProgress } from "../terminal/output.ts";
+import { progressReporter } from "../terminal/progress.ts";
 import { formatKeyOrValue } from "../terminal/untrustedText.ts";
 import { openCluster } from "../remote/openCluster.ts";
 
-type KeyHistoryAnswer = AgentResponse<"history">;
+interface KeyHistoryAnswer extends Omit<AgentResponse<"history">, "changes"> {
+  changes: TracedKeyChange[];
+}
 
 /** The changes as a table, with a row for each request or for each key. */
 export function formatHistoryTable(
@@ -26,10 +29,11 @@ export function formatHistoryTable(
 ): string {
   const groups = Map.groupBy(changes, ({ revision }, place) => (eachKey ? place : revision));
   const rows = [...groups.values()].map((group) => {
-    const [first] = group as [KeyHistoryEntry];
+    const [first] = group as [TracedKeyChange];
     const keyCount = first.keyCount ?? (group.length > 1 ? group.length : undefined);
     const key = Buffer.from(first.key, encoding).toString("base64");
     const row = formatKeyChangeRow({ ...first, key, keyCount: eachKey ? undefined : keyCount });
+    if (first.person !== undefined) row[2] += ` (${first.person ?? "person unknown"})`;
     if (group.some(({ kind }) => kind !== first.kind)) row[3] = "put+delete";
     return values ? [...row, formatKeyOrValue(Buffer.from(first.value ?? "", encoding))] : row;
   });
@@ -97,8 +101,13 @@ export async function runKeyHistoryCommand(options: HistoryCommandOptions): Prom
       ),
     );
   }
-  if (options.json === true) printJson(decodeHistory(found));
-  else printResult(formatHistoryTable(found, options));
+  const { events, problems } = await progressReporter.during("reading the events", async () =>
+    readCommandEvents(stack, since, found.changes),
+  );
+  const traced = { ...found, changes: addPeopleToChanges(found, events) };
+  if (options.json === true) printJson(decodeHistory(traced));
+  else printResult(formatHistoryTable(traced, options));
+  for (const problem of problems) printProgress(`people may be missing or wrong: ${problem}`);
   for (const line of describeArchiveGaps(found)) printProgress(line);
   return 0;
 }

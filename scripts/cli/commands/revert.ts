@@ -36,6 +36,7 @@ import { RevertNotes } from "../revert/revertNotes.ts";
 import { getClusterName, readStackOutputs, type ClusterStackOutputs } from "../stack/outputs.ts";
 import { pickFollowerOrAny } from "../status/members.ts";
 import { confirmByClusterName } from "../stack/confirmation.ts";
+import { commandContext } from "../stack/context.ts";
 import { restartCachingClientsAdvice } from "../terminal/advice.ts";
 import { CommandRefusedError, UsageError } from "../terminal/errors.ts";
 import { exitCodes, printResult, printJson, printProgress } from "../terminal/output.ts";
@@ -241,7 +242,10 @@ async function applyUntilInterrupted(
       interruption.abort(name);
     });
   }
-  return applyRevertWrites(etcd, writes, createProgressCounter(writes.length), interruption.signal);
+  const showCount = createProgressCounter(writes.length);
+  return applyRevertWrites(etcd, writes, showCount, interruption.signal, (revision) => {
+    commandContext.revisions.push(revision);
+  });
 }
 
 /** Returns a callback that prints the number of written keys, at most every two seconds. */

@@ -8,12 +8,58 @@ import { UsageError } from "../terminal/errors.ts";
 const flagWithValuePattern =
   /^-[il]*[wd]$|^--(endpoints|write-out|\w+-time(out)?|(min|max)-\w+-\w+|discovery-srv(-name)?|auth-jwt-token|(dest-)?(cacert|cert|key|user|password)|new-user-password|data-dir|lease|rev|ttl)$/;
 
+/** etcdctl's commands, each with its subcommands. */
+const subcommandsByCommand: Readonly<Record<string, string>> = {
+  alarm: "disarm list",
+  auth: "disable enable status",
+  check: "datascale perf",
+  compaction: "",
+  completion: "",
+  defrag: "",
+  del: "",
+  downgrade: "cancel enable validate",
+  elect: "",
+  endpoint: "hashkv health status",
+  get: "",
+  help: "",
+  lease: "grant keep-alive list revoke timetolive",
+  lock: "",
+  "make-mirror": "",
+  member: "add list promote remove update",
+  "move-leader": "",
+  put: "",
+  role: "add delete get grant-permission list revoke-permission",
+  snapshot: "restore save status",
+  txn: "",
+  user: "add delete get grant-role list passwd revoke-role",
+  version: "",
+  watch: "",
+};
+
+/** Returns only words of the table: any other may be a secret that was typed in the wrong place. */
+function findVerb([first, second]: readonly string[]): string | undefined {
+  const complete = (typed: string | undefined, known: readonly string[]): string | undefined => {
+    const matches = known.filter((name) => name.startsWith(typed || "?"));
+    return matches.length === 1 ? matches[0] : undefined;
+  };
+  const command = complete(first, Object.keys(subcommandsByCommand));
+  if (command === undefined) return undefined;
+  const subcommand = complete(second, subcommandsByCommand[command]?.split(" ") ?? []);
+  return subcommand === undefined ? command : `${command} ${subcommand}`;
+}
+
 export interface EtcdctlInvocation {
+  /** The command in full, such as `put` or `lease revoke`; undefined if etcdctl has no such one. */
+  readonly verb: string | undefined;
+  /** The arguments that are not flags, the command's words included. */
+  readonly operands: readonly string[];
   /** The arguments without `snapshotFile` and `program`. */
   readonly args: readonly string[];
   /** The flags among the arguments, each as `--name` or `--name=value`. */
   readonly flags: readonly string[];
   readonly readsInput: boolean;
+  /** Whether etcdctl prompts for the password of a login. */
+  readonly asksPassword: boolean;
   /** Whether etcdctl handles SIGINT and SIGTERM itself, to release a lock or resign leadership. */
   readonly handlesSignals: boolean;
   /** Whether this is `lock` with a program. */
@@ -101,9 +147,12 @@ export function parseEtcdctlArguments(typed: readonly string[]): EtcdctlInvocati
   const args = words.filter((_, at) => at !== file && !program.includes(at));
   const isOffline = is("snapshot") && !is("snapshot", "save");
   return {
+    verb: findVerb(names),
+    operands: names,
     args: program.length > 0 && dashes === Infinity ? [...args, "--"] : args,
     flags,
     readsInput,
+    asksPassword,
     handlesSignals: is("lock") || is("elect"),
     locksForProgram: is("lock") && program.length > 0,
     runsUntilStopped:

@@ -24,6 +24,7 @@ import { commandContext } from "../stack/context.ts";
 import { buildJumpHostArguments } from "../stack/jumpHost.ts";
 import { exitCodes, printProgress } from "../terminal/output.ts";
 import { describeInterruption } from "../terminal/interruption.ts";
+import type { OutputRewriter } from "./etcdctlTrace.ts";
 import { RefusedLogins } from "./refusedLogins.ts";
 import {
   findDisconnectCause,
@@ -60,6 +61,7 @@ export interface InteractiveSshOptions {
   readonly cancel?: AbortSignal;
   /** Gets each line of standard error, and yields those that are to be shown. */
   readonly filter?: (line: unknown) => Generator<string>;
+  readonly rewrite?: OutputRewriter | undefined;
   /** The command is the user's, so exit code 255 may be its own. */
   readonly mayExitWith255?: boolean;
 }
@@ -305,7 +307,7 @@ export class SshSession {
     command: string | undefined,
     output: "printable" | "raw" | { readonly file: string },
     variables: Readonly<Record<string, string>> = {},
-    { input, cancel, filter, mayExitWith255 = false }: InteractiveSshOptions = {},
+    { input, cancel, filter, rewrite, mayExitWith255 = false }: InteractiveSshOptions = {},
   ): Promise<number> {
     const refusal = await this.findRefusal(host);
     if (refusal !== undefined) {
@@ -322,6 +324,10 @@ export class SshSession {
       ...loginMarkerOptions,
     ];
     const words = command === undefined ? [] : [command];
+    const transforms = [
+      ...(rewrite ? [rewrite] : []),
+      ...(output === "printable" ? [createEscapingTransform(isTerminal)] : []),
+    ];
     const child = execaWithPosixShell(
       "ssh",
       [...this.buildSshArguments(host, ...options), ...words],
@@ -333,11 +339,7 @@ export class SshSession {
         detached: input !== undefined,
         ...(cancel && { cancelSignal: cancel }),
         stdin: input === undefined ? "inherit" : "pipe",
-        stdout: isFile
-          ? output
-          : output === "raw"
-            ? "inherit"
-            : [createEscapingTransform(isTerminal), "inherit"],
+        stdout: isFile ? output : transforms.length === 0 ? "inherit" : [...transforms, "inherit"],
         stderr: [...(filter ? [filter] : []), createEscapingTransform(isTerminal), "inherit"],
       },
     );

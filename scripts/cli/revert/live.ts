@@ -131,12 +131,16 @@ export interface RevertWriteResult {
   readonly failure?: string;
 }
 
-/** Makes the writes, until `signal` is aborted. `done` gets the number of writes so far. */
+/**
+ * Makes the writes, until `signal` is aborted. `done` gets the number of writes so far, and
+ * `onRevision` each revision that etcd reports for them.
+ */
 export async function applyRevertWrites(
   etcd: FailoverEtcdClient,
   writes: readonly RevertWrite[],
   done: (count: number) => void,
   signal?: AbortSignal,
+  onRevision?: (revision: number) => void,
 ): Promise<RevertWriteResult> {
   const leftAlone: SkippedKey[] = [];
   const leave = (some: readonly RevertWrite[], reason: SkippedKey["reason"]): void => {
@@ -149,7 +153,7 @@ export async function applyRevertWrites(
   while (queue.length > 0 && signal?.aborted !== true) {
     const batch = queue.shift() ?? [];
     try {
-      const result = await applyRevertBatch(etcd, batch);
+      const result = await applyRevertBatch(etcd, batch, onRevision);
       leftAlone.push(...result.leftAlone);
       deleted.push(...result.deleted);
       if (lateDelete && batch[0] === lateDelete && result.leftAlone.length === 0)
@@ -199,10 +203,13 @@ function buildConditionalWrite({ key: name, seen, content }: RevertWrite): IRequ
 async function applyRevertBatch(
   etcd: FailoverEtcdClient,
   batch: readonly RevertWrite[],
+  onRevision?: (revision: number) => void,
 ): Promise<RevertWriteResult> {
-  const { responses } = await etcd.ask(async (client) =>
+  const { header, responses } = await etcd.ask(async (client) =>
     client.kv.txn({ success: batch.map(buildConditionalWrite) }),
   );
+  // Without a write, the header has the revision of someone else's.
+  if (responses.some((each) => each.response_txn.succeeded)) onRevision?.(Number(header.revision));
   const leftAlone: SkippedKey[] = [];
   const deleted: string[] = [];
   for (const [at, { key, content, deletesIfLeaseEnds }] of batch.entries()) {

@@ -64,7 +64,7 @@ export async function runCommand(spec: CommandSpec, run: () => Promise<number>):
         setInterruptionReport(undefined);
       });
   if (spec.isReadOnly) return runAndExplain();
-  let write: ((outcome: CommandOutcome) => Promise<void>) | undefined;
+  let write: ((outcome: CommandOutcome, revisions?: number[]) => Promise<void>) | undefined;
   let started: Promise<void> | undefined;
   const warn = (error: unknown): void => {
     write = undefined;
@@ -86,7 +86,8 @@ export async function runCommand(spec: CommandSpec, run: () => Promise<number>):
       await assertOneShellAccount(caller.account, selection.region);
     }
     const { createCommandEventWriter } = await import("../aws/events.ts");
-    write = createCommandEventWriter(target.bucket, spec.words, caller.arn, selection.operator);
+    const command = { words: spec.words, verb: commandContext.verb };
+    write = createCommandEventWriter(target.bucket, command, caller.arn, selection.operator);
     started = write("started").catch(warn);
   };
   const exit: CommandExit = await runAndExplain().then(
@@ -95,7 +96,8 @@ export async function runCommand(spec: CommandSpec, run: () => Promise<number>):
   );
   commandContext.onTarget = undefined;
   await started;
-  await write?.(classifyCommandOutcome(spec, exit, commandContext.isConfirmed)).catch(warn);
+  const { isConfirmed, revisions } = commandContext;
+  await write?.(classifyCommandOutcome(spec, exit, isConfirmed), revisions).catch(warn);
   if ("error" in exit) throw exit.error;
   return exit.code;
 }

@@ -54,8 +54,17 @@ export interface CommandContext {
   target: TargetCluster;
   /** Lets the command's event tell a refusal from a failure. */
   isConfirmed: boolean;
+  /** Follows the command's name in its event. It must be set before the cluster is read. */
+  verb?: string | undefined;
+  /** The revisions that the command's writes have made, for its event. */
+  readonly revisions: number[];
   /** Runs once, when the target is first known. If it throws, the command ends. */
   onTarget?: ((target: TargetCluster) => Promise<void>) | undefined;
 }
 
-export const commandContext: CommandContext = { selection: {}, target: {}, isConfirmed: false };
+export const commandContext: CommandContext = {
+  selection: {},
+  target: {},
+  isConfirmed: false,
+  revisions: [],
+};

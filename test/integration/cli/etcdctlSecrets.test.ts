@@ -6,6 +6,8 @@ import { join } from "node:path";
 import { after, test } from "node:test";
 import { findEncodedForms } from "../../support/encodings.ts";
 import { startSshCluster } from "../../support/etcd/sshCluster.ts";
+import { until } from "../../support/poll.ts";
+import { needs } from "../../support/programs.ts";
 
 const cluster = await startSshCluster();
 after(() => cluster.stop());
@@ -39,6 +41,20 @@ for (const line of [
     assert.deepEqual(findEncodedForms(logins, mark), []);
   });
 }
+
+test("a password and a value can be typed on a terminal", needs("script"), async () => {
+  const logins = cluster.write("logins", "");
+  const run = await cluster.start(["put", "/typed", "--user", "bob"], { hasTerminal: true });
+  await until("the login", () => readFileSync(logins, "utf8") !== "", 30);
+  run.child.stdin.write('{"a":');
+  await run.waitForText('{"a":');
+  run.child.stdin.write("1}\n\u0004");
+  await run.waitForText("Password: ");
+  run.child.stdin.write("password\n");
+  const { exitCode, stdout } = await run.child;
+  assert.deepEqual([exitCode, stdout.split("\r\n").at(-1)], [0, "OK"], stdout);
+  assert.equal((await cluster.etcdctl("get", "/typed", "--print-value-only")).trim(), '{"a":1}');
+});
 
 test("a machine that drops the variables runs nothing, and says what it must allow", async (t) => {
   const file = cluster.write("no-variables", "");

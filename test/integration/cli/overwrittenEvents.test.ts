@@ -42,6 +42,20 @@ for (const [at, [writes, shown, isReported]] of rows.entries()) {
   });
 }
 
+test("revisions come with the first outcome, and cannot be changed later", async () => {
+  const at = rows.length;
+  const Key = buildEventObjectKey("operator", at, "a");
+  const begun = { at, kind: "command", text: "revert", outcome: "started", person: "ada" };
+  const ended = { ...begun, outcome: "done", revisions: [7] };
+  const events = [{ ...ended, by: "operator" }];
+  for (const event of [begun, ended])
+    await s3.putObject({ Bucket, Key, Body: JSON.stringify([event]) });
+  assert.deepEqual(await readClusterEvents(s3, Bucket, at), { events, problems: [] });
+  await s3.putObject({ Bucket, Key, Body: JSON.stringify([{ ...ended, revisions: [8] }]) });
+  const problems = [`${Key} was overwritten; the original is shown`];
+  assert.deepEqual(await readClusterEvents(s3, Bucket, at), { events, problems });
+});
+
 test("with an earlier release's policy, the newest version is shown, with a warning", async () => {
   s3.middlewareStack.add(
     (next, { commandName }) =>
@@ -51,7 +65,12 @@ test("with an earlier release's policy, the newest version is shown, with a warn
           : next(args),
     { step: "initialize" },
   );
-  const { events, problems } = await readClusterEvents(s3, Bucket, rows.length - 1);
+  const { events, problems } = await readClusterEvents(
+    s3,
+    Bucket,
+    rows.length - 1,
+    rows.length - 1,
+  );
   assert.deepEqual(
     events.map(({ outcome }) => outcome),
     ["done"],

@@ -13,6 +13,7 @@ import { text } from "node:stream/consumers";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Etcd3, type IKeyValue } from "etcd3";
 import { execa } from "execa";
+import { getEtcdInstallDir, pkiFiles } from "../../../components/contract/names/machinePaths.ts";
 import type { EtcdVersion } from "../../../lab/toolchain/artifacts.ts";
 import { uploadLogArchive } from "../../../scripts/agent/archive/upload.ts";
 import { parseArchiveKey } from "../../../scripts/agent/cluster/archiveKey.ts";
@@ -229,9 +230,16 @@ export async function startArchivedCluster(version?: EtcdVersion) {
   file(
     "bin/ssh",
     `#!/usr/bin/env python3
-import json, socket, sys
+import base64, json, os, socket, sys
 if sys.argv[-1] == "true": sys.exit(0)
 body = sys.argv[-1].split()[-1]
+if "LC_ETCD_COMMAND_0" in os.environ:
+    open(os.environ["ETCD_LOGGED_IN"], "w")
+    text = base64.urlsafe_b64decode(os.environ["LC_ETCD_COMMAND_0"] + "==").decode()
+    text = text.replace("${getEtcdInstallDir("current")}", "${programs}")
+    text = text.replace("${pkiFiles.clientCa}", "${file("ca.crt", authority.certificate)}")
+    os.environ["LC_ETCD_COMMAND_0"] = base64.urlsafe_b64encode(text.encode()).decode()
+    os.execvp("python3", json.loads(base64.b64decode(body)))
 link = socket.create_connection(("${address}", ${(machine.address() as AddressInfo).port}))
 link.sendall(f"POST / HTTP/1.0\\r\\nContent-Length: {len(body)}\\r\\n\\r\\n{body}".encode())
 code, output = json.loads(link.makefile("rb").read().split(b"\\r\\n\\r\\n", 1)[1])
@@ -319,14 +327,14 @@ sys.exit(code)
       await beginGeneration();
     },
     /** Runs `etcd-cluster`, after a module with the code `preload`. */
-    async run(args: readonly (string | number)[], preload = "") {
+    async run(args: readonly (string | number)[], preload = "", input?: string) {
       const before = `--import=data:text/javascript,${encodeURIComponent(preload)}`;
       return execa(
         process.execPath,
         ["--no-warnings", before, shippedCommand, ...args.map(String)],
         {
           reject: false,
-          stdin: "ignore",
+          ...(input === undefined ? { stdin: "ignore" } : { input }),
           env: {
             AWS_EC2_METADATA_DISABLED: "true",
             AWS_ENDPOINT_URL: s3.endpoint,

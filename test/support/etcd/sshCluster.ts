@@ -7,6 +7,7 @@ import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { execa } from "execa";
 import * as paths from "../../../components/contract/names/machinePaths.ts";
+import { quoteShellWords } from "../../../scripts/cli/terminal/shellWords.ts";
 import { createTestCa } from "../agent/testCertificates.ts";
 import { startSshd } from "../lab/providerSshd.ts";
 import { NetworkLink } from "../networkLink.ts";
@@ -114,14 +115,21 @@ export async function startSshCluster() {
     /** Runs plain etcdctl. */
     etcdctl: (...args: string[]) => processes.etcdctl(members[0] as Member, ...args),
     /** Starts `etcd-cluster etcdctl`, as the leader of a process group. */
-    async start(args: readonly string[], { input = "", downMbit = Infinity, env = {} } = {}) {
+    async start(
+      args: readonly string[],
+      { input = "", downMbit = Infinity, env = {}, hasTerminal = false } = {},
+    ) {
       const link = ends.closing(new NetworkLink({ rttMs: 0, downMbit }));
       const port = await link.forwardPort({ host: "127.0.0.1", port: sshd.port });
-      const child = execa(process.execPath, ["--no-warnings", shippedCommand, "etcdctl", ...args], {
+      const words = [process.execPath, "--no-warnings", shippedCommand, "etcdctl", ...args];
+      const [file = "", ...rest] = hasTerminal
+        ? ["script", "-qec", quoteShellWords(words), "/dev/null"]
+        : words;
+      const child = execa(file, rest, {
         cwd: folder,
         reject: false,
         detached: true,
-        input,
+        ...(hasTerminal ? {} : { input }),
         env: {
           AWS_EC2_METADATA_DISABLED: "true",
           AWS_ENDPOINT_URL: "http://127.0.0.1:1",

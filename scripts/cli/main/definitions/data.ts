@@ -35,7 +35,7 @@ export function addDataCommands(program: Command): void {
     readOnly: true,
     summary: "list who changed which key, and when",
     description:
-      "Lists changes of keys, oldest first, from the log archive. A member reads the log at low priority; a follower may also take a snapshot of its etcd. Times are by the leader's clock, accurate to backup.journalSeconds; a range means that several requests can have made the change. --json has one entry for each key, with the exact bytes in keyBase64 and valueBase64.",
+      "Lists changes of keys, oldest first, from the log archive. For a write of `etcdctl` or `revert`, the events add the person. A member reads the log at low priority; a follower may also take a snapshot of its etcd. Times are by the leader's clock, accurate to backup.journalSeconds; a range means that several requests can have made the change. --json has one entry for each key, with the exact bytes in keyBase64 and valueBase64.",
     examples: ["history --prefix /app --since 2h"],
   })
     .option("--prefix <prefix>", "only keys with this prefix", "")
