@@ -52,7 +52,7 @@ test("a password and a value can be typed on a terminal", needs("script"), async
   await run.waitForText("Password: ");
   run.child.stdin.write("password\n");
   const { exitCode, stdout } = await run.child;
-  assert.deepEqual([exitCode, stdout.split("\r\n").at(-1)], [0, "OK"], stdout);
+  assert.deepEqual([exitCode, stdout.trimEnd().split("\r\n").at(-1)], [0, "OK"], stdout);
   assert.equal((await cluster.etcdctl("get", "/typed", "--print-value-only")).trim(), '{"a":1}');
 });
 

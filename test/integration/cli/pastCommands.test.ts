@@ -73,8 +73,8 @@ test("a deletion has its own time, not that of a retry, and is one row with its 
     cell.split("..").at(-1),
   );
   assert.deepEqual(rows.slice(-2), [
-    ["14", putCell, "operator", "put", "/shop/1500"],
-    ["15", deletionCell, "operator", "delete", "1501 keys: /shop/0000, …"],
+    ["14", putCell, "operator (person unknown)", "put", "/shop/1500"],
+    ["15", deletionCell, "operator (person unknown)", "delete", "1501 keys: /shop/0000, …"],
   ]);
   assert.ok(sent <= Date.parse(deletionTime) && Date.parse(deletionTime) <= retried, deletionTime);
   const period = ["--since", deletionTime, "--until", deletionTime];
@@ -86,7 +86,7 @@ test("an agent of an earlier release still answers, and --until holds", async (t
   cluster.hasEarlierAgent = true;
   t.after(() => (cluster.hasEarlierAgent = false));
   const { stdout, stderr } = await cluster.run(["history", "--until", putTime]);
-  assert.match(stdout, /\n14 +\S+ +operator +put +\/shop\/1500$/);
+  assert.match(stdout, /\n14 +\S+ +operator \(person unknown\) +put +\/shop\/1500$/);
   assert.match(stderr, /m1 has an agent of an earlier release/);
 });
 
@@ -187,9 +187,9 @@ test("an expired lease is shown as expired, with and without access control", as
     rows.map((row) => row.slice(2).join(" ")),
     [
       "- expired /l/a",
-      "operator revoked /l/b",
+      "operator (person unknown) revoked /l/b",
       "- expired /l/c",
-      "operator revoked /l/d",
+      "operator (person unknown) revoked /l/d",
       "- delete /l/e",
     ],
   );

@@ -244,6 +244,22 @@ const writeOf = (name: string, size = 1): RevertWrite => ({
   content: { value: "v".repeat(size), lease: "0" },
 });
 
+test("a batch that writes nothing reports no revision", async () => {
+  const revisions: number[] = [];
+  const apply = async () =>
+    applyRevertWrites(
+      etcd,
+      [writeOf("/traced")],
+      () => undefined,
+      undefined,
+      (each) => revisions.push(each),
+    );
+  await apply();
+  const { header } = await client.put("/other").value("1").exec();
+  await apply();
+  assert.deepEqual(revisions, [Number(header.revision) - 1]);
+});
+
 test("a comparison keeps no live values", async () => {
   await client.put("/junk/a").value("x".repeat(100_000));
   const { writes, present } = await planRevertFromLiveKeys(etcd, { prefix: "/junk/" }, []);
