@@ -19,12 +19,17 @@ function wasValidAtIssueOf(current: CurrentCertificate, { endsAt }: LedgerCertif
 }
 
 /** Undefined for the placeholders of a unit test's mocks. */
-function parseCertificate(pem: string): X509Certificate | undefined {
+export function parseCertificate(pem: string): X509Certificate | undefined {
   try {
     return new X509Certificate(pem);
   } catch {
     return undefined;
   }
+}
+
+/** A client's certificate for the JSON gateway has none. */
+export function hasCommonName(pem: string): boolean {
+  return /^CN=/m.test(parseCertificate(pem)?.subject ?? "");
 }
 
 /** The earlier certificates of the same holder whose key and CA are not revoked, oldest first. */
@@ -88,7 +93,7 @@ export function describeRenewals(facts: RenewalFacts, now: number): string | und
     if (recorded.some(({ pem }) => pem === each.pem)) return [];
     const replaced = listPredecessors(each, recorded, trustedCaPems).at(-1);
     if (replaced === undefined) return [];
-    const isForGateway = !/^CN=/m.test(parseCertificate(each.pem)?.subject ?? "");
+    const isForGateway = !hasCommonName(each.pem);
     const [parameter, day] = [clients.get(each.client), formatUtcDay(replaced.endsAt)];
     const task =
       parameter === undefined

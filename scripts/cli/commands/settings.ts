@@ -1,13 +1,8 @@
 /** `settings`: shows the settings that the last `pulumi up` applied, or checks some of them. */
 
 import { z } from "zod";
-import {
-  appliedStashSuffix,
-  isGarbledRecord,
-} from "../../../components/contract/stored/runRecords.ts";
-import { exportPulumiState } from "../stack/deployment.ts";
-import { findClustersByName } from "../stack/outputs.ts";
-import { getClusterSelection } from "../stack/selection.ts";
+import { isGarbledRecord } from "../../../components/contract/stored/runRecords.ts";
+import { readSelectedCluster } from "../stack/outputs.ts";
 import { readRunRecord, type ClusterStateResources } from "../stack/stateOutputs.ts";
 import { isWholeUpdateMissing } from "../stack/updateHistory.ts";
 import { UsageError } from "../terminal/errors.ts";
@@ -50,10 +45,7 @@ export function readAppliedSettings(cluster: ClusterStateResources): SettingsByP
  * cannot see that a run left out an update in place or a deletion, but the stack's history can.
  */
 export async function requireWholeUpdate(cluster: ClusterStateResources): Promise<void> {
-  const changedAt = cluster.find(
-    ({ type, urn }) => type === "pulumi:index:Stash" && urn.endsWith(appliedStashSuffix),
-  )?.["modified"];
-  if (typeof changedAt === "string" && (await isWholeUpdateMissing(changedAt))) {
+  if (await isWholeUpdateMissing(cluster)) {
     throw new Error(
       "the last `pulumi up` did not finish or left out resources, so the settings are unknown: run it again, without --target or --exclude",
     );
@@ -81,13 +73,7 @@ export function selectSettings(applied: SettingsByPath, words: readonly string[]
 }
 
 export async function runSettingsCommand(words: readonly string[], json: boolean): Promise<number> {
-  const [cluster, other] = findClustersByName(
-    await exportPulumiState({ secrets: true }),
-    getClusterSelection().cluster,
-  );
-  if (cluster === undefined) throw new Error("the stack has no cluster: run `pulumi up` first");
-  if (other !== undefined)
-    throw new Error("the stack has several clusters: choose one with --cluster");
+  const cluster = await readSelectedCluster();
   const applied = readAppliedSettings(cluster);
   await requireWholeUpdate(cluster);
   const selected = selectSettings(applied, words);

@@ -94,6 +94,18 @@ export function findClustersByName(
   throw new Error(`--cluster ${name}: the stack has ${formatClusterNames(all) || "no cluster"}`);
 }
 
+/** Reads the selected cluster's resources from the state, without calling AWS. */
+export async function readSelectedCluster(): Promise<ClusterStateResources> {
+  const [cluster, other] = findClustersByName(
+    await exportPulumiState({ secrets: true }),
+    getClusterSelection().cluster,
+  );
+  if (cluster === undefined) throw new Error("the stack has no cluster: run `pulumi up` first");
+  if (other !== undefined)
+    throw new Error("the stack has several clusters: choose one with --cluster");
+  return cluster;
+}
+
 const formatClusterNames = (clusters: readonly ClusterStateResources[]): string =>
   clusters.map((each) => listAcceptedClusterNames(each)[0]).join(", ");
 

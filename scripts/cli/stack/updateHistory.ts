@@ -1,7 +1,9 @@
 /** Reads from the stack's history whether an update covered all resources. */
 
 import { z } from "zod";
+import { appliedStashSuffix } from "../../../components/contract/stored/runRecords.ts";
 import { runPulumi } from "./pulumi.ts";
+import type { ClusterStateResources } from "./stateOutputs.ts";
 
 const historyEntrySchema = z.object({
   kind: z.string(),
@@ -23,8 +25,15 @@ function isWholeSuccess({ result, environment }: z.output<typeof historyEntrySch
   );
 }
 
-/** Whether updates have ended since a time, and each of them failed or left out resources. */
-export async function isWholeUpdateMissing(since: string): Promise<boolean> {
+/**
+ * Whether updates have ended since the cluster's settings last changed, and each of them failed or
+ * left out resources.
+ */
+export async function isWholeUpdateMissing(cluster: ClusterStateResources): Promise<boolean> {
+  const since = cluster.find(
+    ({ type, urn }) => type === "pulumi:index:Stash" && urn.endsWith(appliedStashSuffix),
+  )?.["modified"];
+  if (typeof since !== "string") return false;
   // The history has whole seconds, and its newest entry first.
   const sinceMs = Math.floor(Date.parse(since) / 1000) * 1000;
   let hasUpdates = false;

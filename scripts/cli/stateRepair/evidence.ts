@@ -1,6 +1,7 @@
 /** Reads the facts from which records are rebuilt out of the resources in Pulumi's state. */
 
 import { z } from "zod";
+import { KeyAccess } from "../../../components/contract/access/accessControl.ts";
 import { initialCaRotation } from "../../../components/contract/access/authorities.ts";
 import type { PulumiStateResource } from "../stack/deployment.ts";
 import { readResourceProperty } from "../stack/stateOutputs.ts";
@@ -50,10 +51,18 @@ const desiredStateSchema = z.object({
   certificates: z.object({
     authorities: z.string(),
     roots: z.string().default(initialCaRotation),
+    clientCa: z.string(),
     revoked: z.array(z.string()),
   }),
   access: z.object({
-    users: z.array(z.object({ name: z.string(), revokedKeys: z.number().default(0) })),
+    enabled: z.boolean(),
+    users: z.array(
+      z.object({
+        name: z.string(),
+        permissions: z.array(z.object({ prefix: z.string(), access: z.enum(KeyAccess) })),
+        revokedKeys: z.number().default(0),
+      }),
+    ),
   }),
   rebootForUpdates: z.boolean().default(false),
   metrics: z.boolean().default(true),

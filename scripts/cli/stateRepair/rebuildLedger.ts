@@ -47,7 +47,7 @@ export function listRecordedCertificates(ledger: Record<string, unknown>): Ledge
 }
 
 /** The clients' certificate resources, each with its name below the authority's. */
-function listIssuedCertificates(authority: PulumiStateResource, children: StateResources) {
+export function listIssuedCertificates(authority: PulumiStateResource, children: StateResources) {
   return selectResources(children, "LocallySignedCert").flatMap((each) => {
     const name = getResourceName(each).slice(getResourceName(authority).length + 1);
     const pem = readText(each, "certPem");

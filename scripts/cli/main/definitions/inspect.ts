@@ -124,6 +124,21 @@ export function addInspectCommands(program: Command): void {
       ),
     );
 
+  defineClusterCommand(program, "clients", {
+    needsState: true,
+    readOnly: true,
+    summary: "list the clients' certificates, permissions and older keys",
+    description:
+      "Lists each client with its certificate and that one's expiry, its permissions, and its older keys that are still valid or revoked, until their certificates expire. It reads only the stack's state and history, so it does not show users that were made with etcdctl. It warns if the last `pulumi up` did not finish.",
+    examples: ["clients", "clients --json"],
+  })
+    .addOption(createJsonOption())
+    .action(
+      withExitCode(async (options: CommonCliOptions) =>
+        (await import("../../commands/clients.ts")).runClientsCommand(options.json === true),
+      ),
+    );
+
   defineClusterCommand(program, "logs <member>", {
     readOnly: true,
     summary: "show a member's logs, also those of its earlier machines",
