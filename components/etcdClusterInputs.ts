@@ -242,7 +242,8 @@ export interface EtcdClusterInputs {
   /**
    * How many of a client's keys are revoked, by the client's name or `operator`. Defaults to none.
    * `{ shop: 1 }` revokes every certificate of shop's first key; if the program still issues a
-   * certificate for shop, it gets a second key. A number cannot be lowered.
+   * certificate for shop, it gets a second key. A number cannot be lowered. A run that removes a
+   * client is refused until its key is revoked here.
    */
   revokedClientKeys?: Record<string, number> | undefined;
   /**

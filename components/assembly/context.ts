@@ -69,6 +69,8 @@ export interface ClusterContext extends PartContext, AwsAccountInfo, ValidatedIn
   readonly component: pulumi.ComponentResource;
   /** The AWS provider's region, if it is known without a lookup. */
   readonly providerRegion: string | undefined;
+  /** Whether the settings are the stack's config, and not arguments in a program. */
+  readonly fromStackConfig: boolean;
   readonly transition: ChangeGuard;
   readonly records: ClusterRunRecords;
   /** Resource options for children: they and their own children wait for the safety check. */
@@ -139,6 +141,7 @@ export function createClusterContext(
     late,
     ...buildNamesAndTags(checked),
     providerRegion: getDefaultProviderRegion(component),
+    fromStackConfig,
     transition,
     records,
     allowed,

@@ -121,6 +121,7 @@ export class TlsAuthority extends pulumi.ComponentResource {
         authorities: options.certificateAuthorities,
         roots: options.rootAuthorities,
         revokedClientKeys: options.revokedClientKeys,
+        fromStackConfig: cluster?.context.fromStackConfig === true,
         hasLedger:
           isStandalone(context) && context.last.then(({ version }) => version !== undefined),
       },

@@ -26,17 +26,21 @@ import {
   type ClientParameters,
   type CurrentCertificate,
 } from "../plan/changes/renewals.ts";
+import {
+  checkDroppedClients,
+  type ClientsOfRun,
+  type IssuedClient,
+} from "../plan/changes/droppedClients.ts";
+import { isRenewOnly, renewOnlyVariable } from "../plan/changes/settingChanges.ts";
 import { buildLostRecordProblem } from "../plan/changes/runRecords.ts";
 import type { CaHierarchy } from "./certificateAuthorities.ts";
 import type { KeyRecordReader } from "../guards/keyRecord.ts";
 import { checkLostClientKeys, mergeLedgers, updateKeyRecord } from "../plan/changes/staleState.ts";
 import { toCanonicalJson } from "../contract/util/canonicalJson.ts";
 
-export interface ClientLedgerArgs {
+export interface ClientLedgerArgs extends Omit<ClientsOfRun, "issued"> {
   /** A `dependsOn` value that fails if the safety check refuses the change. */
   allowed: pulumi.Output<pulumi.Resource[]>;
-  /** How many of each client's keys are revoked. */
-  revokedClientKeys: Readonly<Record<string, number>>;
   /** Whether another record shows that an earlier run has stored the ledger. */
   hasLedger?: pulumi.Input<boolean>;
   getParameterName: (client: string) => string | undefined;
@@ -58,6 +62,7 @@ export class ClientLedgerStore {
   private readonly stored: Promise<void>;
   private trustedRoots: CaHierarchy["roots"] = [];
   private readonly issued: pulumi.Output<CurrentCertificate>[] = [];
+  private readonly issuedClients: IssuedClient[] = [];
   private readonly keyOwners: ClientLedger["keyOwners"] = [];
   private trustedCas: CaHierarchy["trusted"] = [];
   private isClosed = false;
@@ -86,8 +91,12 @@ export class ClientLedgerStore {
       abortOnProblems(checkLostClientKeys(own, checked, this.listClients(), revokedKeys));
       // A unit test has no earlier run whose certificates it could revoke.
       const isUnitTest = previous === undefined && isMocked();
+      // A refused renewal job would let the certificates of all other clients expire.
+      const isJob = isRenewOnly(process.env[renewOnlyVariable]);
+      const run = { ...args, issued: this.issuedClients };
       abortOnProblems([
         ...(isUnitTest ? [] : checkRevocations(checked, revokedKeys)),
+        ...(isJob ? [] : checkDroppedClients(checked, run, Date.now())),
         ...checkKeyOwners([...before.keyOwners, ...this.keyOwners]),
       ]);
       return before;
@@ -111,7 +120,7 @@ export class ClientLedgerStore {
 
   /** The clients that this run has issued a certificate to so far. */
   private listClients(): string[] {
-    return [...new Set(this.keyOwners.map(([, client]) => client))];
+    return [...new Set(this.issuedClients.map(({ client }) => client))];
   }
 
   /** What a certificate of this run has replaced, and whether the alarm must remind of that. */
@@ -166,16 +175,17 @@ export class ClientLedgerStore {
 
   /** Adds a certificate of this run, and the resource names of the client's keys. */
   recordCertificate(
-    client: string,
+    { client, isNameless }: IssuedClient,
     certificate: pulumi.Output<CurrentCertificate>,
     keyResources: readonly string[],
   ): void {
     if (this.isClosed) {
       void pulumi.log.warn(
-        `revokedClientKeys cannot revoke the certificate of ${client}, because it is issued too late to be recorded. Issue it right after the cluster is constructed, not in an apply or after an await.`,
+        `revokedClientKeys cannot revoke the certificate of ${client}, because it is issued too late to be recorded, and removing the client would leave its key valid. Issue it right after the cluster is constructed, not in an apply or after an await.`,
       );
     }
     this.issued.push(certificate);
+    this.issuedClients.push({ client, isNameless });
     this.keyOwners.push(...keyResources.map((resource): [string, string] => [resource, client]));
   }
 

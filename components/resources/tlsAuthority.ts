@@ -45,6 +45,8 @@ export interface CertificateIssuerArgs {
   authorities: string;
   /** The roots that sign and are trusted, in the same form. */
   roots: string;
+  /** Whether the settings are the stack's config, and not arguments in a program. */
+  fromStackConfig?: boolean;
 }
 
 /** A certificate and its private key. */
@@ -353,7 +355,8 @@ export class CertificateIssuer {
     const { validityDays } = lifetime;
     const entry = pulumi.output({ client: commonName, key: keyNumber, endsAt, pem, validityDays });
     if (client !== undefined) {
-      this.ledger.recordCertificate(client.name, entry, this.trusted.map(formatName));
+      const holder = { client: client.name, isNameless: isNameless === true };
+      this.ledger.recordCertificate(holder, entry, this.trusted.map(formatName));
     }
     const chain = leafOnly ? pem : pulumi.concat(pem, authority.certificatePem);
     return {

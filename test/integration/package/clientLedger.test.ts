@@ -85,19 +85,27 @@ void test("a CA whose rotation was taken back stays revoked, unless it is in use
   assert.deepEqual((await up({ authorities: "2" })).revokedPems, [...original, ...first]);
 });
 
+void test("a client may leave with its CA, which the check knows by its real name", async (t) => {
+  const up = await createStack(t);
+  await up({ others: ["till"], authorities: "2", roots: "2" });
+  await up({ authorities: "3+2", roots: "2" }, /revokedClientKeys: \{ till: 1 \},/);
+  await up({ authorities: "3", roots: "2" });
+});
+
 void test("a revocation takes all of a key's certificates, across failed runs", async (t) => {
   const up = await createStack(t);
   const keyOf = ({ shop }: Seen) => new X509Certificate(shop).publicKey;
 
-  const first = await up({ others: ["shop@2"] });
+  const others = ["shop@2"];
+  const first = await up({ others });
   await up({ authorities: "1+2" }, /both would use the key consumer-shop@2/);
-  const renewed = await up({ days: 400, fails: true }, /exit status 1/);
+  const renewed = await up({ others, days: 400, fails: true }, /exit status 1/);
   assert.ok(keyOf(renewed).equals(keyOf(first)));
   const revokedClientKeys = { shop: 1 };
-  const revoked = await up({ revokedClientKeys, roots: "2+1" });
+  const revoked = await up({ others, revokedClientKeys, roots: "2+1" });
   assert.deepEqual(revoked.revokedPems, [first.shop, renewed.shop]);
   assert.ok(!keyOf(revoked).equals(keyOf(first)));
-  const last = await up({ revokedClientKeys, roots: "2" });
+  const last = await up({ others, revokedClientKeys, roots: "2" });
   assert.deepEqual(last.revokedPems, revoked.revokedPems);
   assert.equal(last.shop, revoked.shop);
   assert.equal(revoked.clientRootPem, first.clientRootPem + last.clientRootPem);

@@ -70,7 +70,7 @@ describe("revocation", () => {
   test("the members get the list, and the client's parameter a new key", async () => {
     const found = await run(
       {
-        clientCertificates: { shop: { parameterName: "/shop/etcd" } },
+        clientCertificates: { shop: { parameterName: "/shop/etcd" }, constructor: {} },
         revokedClientKeys: { shop: 1 },
       },
       { "etcd-cluster:index:Issued": { certificates } },

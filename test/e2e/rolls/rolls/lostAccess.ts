@@ -22,7 +22,14 @@ import { traces } from "./trace.ts";
 const boundSeconds = 90;
 const [key, lock] = ["rolls/ticks", "rolls/lock"];
 const permissions = [{ prefix: "rolls/", access: "readwrite" }];
-const users = { kept: permissions, leaked: permissions, narrowed: permissions, poor: [] };
+// `load` is left from the roll before this one, and removing it would be refused.
+const users = {
+  load: permissions,
+  kept: permissions,
+  leaked: permissions,
+  narrowed: permissions,
+  poor: [],
+};
 const [accessKey, gatewayKey] = ["etcd-cluster:accessControl", "etcd-cluster:grpcGateway"];
 
 type Credentials = Record<"certificate" | "key" | "username" | "password", string>;

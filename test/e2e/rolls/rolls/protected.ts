@@ -22,6 +22,12 @@ async function runScheduledJob(stack: RollStack): Promise<string> {
   return output;
 }
 
+/** The setting that revokes keys of the client `protected`, and keeps earlier rolls' revocations. */
+function revokeKeys({ settings }: RollStack, count: number) {
+  const key = "etcd-cluster:revokedClientKeys";
+  return { [key]: { ...(settings[key] as object | undefined), protected: count } };
+}
+
 async function makeRoutineChanges(stack: RollStack, folder: string): Promise<void> {
   const { cluster } = stack;
   stack.set({ "etcd-cluster:clientCertificates": ["protected"] });
@@ -33,7 +39,7 @@ async function makeRoutineChanges(stack: RollStack, folder: string): Promise<voi
   const before = await traces(stack);
   stack.set({
     "etcd-cluster:maxTxnOps": 256,
-    "etcd-cluster:revokedClientKeys": { protected: 1 },
+    ...revokeKeys(stack, 1),
     "etcd-cluster:certificateRenewalDays": 365,
   });
   assert.match((await stack.apply()).output, /PrivateKey etcd-tls-consumer-protected deleted/);
@@ -72,6 +78,7 @@ export function addProtectedRoll(): void {
     }
     stack.set({
       "etcd-cluster:clientCertificates": undefined,
+      ...revokeKeys(stack, 2),
       "etcd-cluster:certificateRenewalDays": undefined,
     });
     await stack.apply();
