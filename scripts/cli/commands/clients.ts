@@ -10,7 +10,6 @@ import {
   clientLedgerSchema,
   describeRecordDamage,
 } from "../../../components/contract/stored/runRecords.ts";
-import { hasCommonName } from "../../../components/plan/changes/renewals.ts";
 import { readSelectedCluster } from "../stack/outputs.ts";
 import {
   collectResourceSubtrees,
@@ -91,7 +90,7 @@ function listCertificates(cluster: ClusterStateResources, now: number) {
     const details: ClientKey = {
       number: key,
       state: isRevoked ? "revoked" : isIssued ? ofProgram : "valid",
-      isForGateway: !hasCommonName(pem),
+      isForGateway: !/^CN=/m.test(certificate.subject),
       isRecorded: recorded.some((each) => each.pem === pem),
       serialNumber: certificate.serialNumber,
       expiresAt: new Date(certificate.validTo).toISOString(),

@@ -79,7 +79,7 @@ test("with another account's credentials no command changes anything, in AWS, by
   // These change nothing; `accept` builds a cluster of its own in the shell's account.
   assert.equal(
     untested.join(),
-    "status,verify,usage,alarms,events,settings,logs,backup list,policy,explain-denied,accept,runbook,completion",
+    "status,verify,usage,alarms,events,settings,clients,logs,backup list,policy,explain-denied,accept,runbook,completion",
   );
   for (const line of lines) {
     enter({ AWS_PROFILE: "production" }, stateIn(staging, { profile: "staging" }));
