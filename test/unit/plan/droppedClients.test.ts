@@ -54,6 +54,7 @@ test("the refusal names each client, and a line that keeps the other revocations
     `  pulumi config set --path 'etcd-cluster:revokedClientKeys["a.b"]' 1`,
     "  pulumi config set --path 'etcd-cluster:revokedClientKeys.shop' 2",
   ]);
+  expect(check(certificates)[0]?.table?.at(-1)).toBe('  revokedClientKeys: { "a.b": 1, shop: 2 },');
   expect(check(certificates, { revokedClientKeys: { shop: 2, "a.b": 1 } })).toEqual([]);
 });
 
