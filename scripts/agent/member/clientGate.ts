@@ -4,7 +4,7 @@
  */
 
 import type { MemberConfig } from "../../../components/contract/stored/memberConfig.ts";
-import { withEtcdClient } from "../adapters/etcd/client.ts";
+import { queryAuthStatus, withEtcdClient } from "../adapters/etcd/client.ts";
 import { admitClients, areClientsBlocked, blockClients } from "../adapters/machine/clientBlock.ts";
 import type { Machine } from "../adapters/machine/desiredState.ts";
 import { readLastGoodRecord } from "../adapters/machine/goodRecord.ts";
@@ -56,11 +56,12 @@ export async function updateClientGate(machine: Machine, config: MemberConfig): 
     const { id, leader, isLearner } = (await etcd.status().catch(() => undefined)) ?? {};
     // etcd is starting, or catching up.
     if (leader === undefined || isLearner === true) return;
-    const { isEnabled, isReset, actions } = await readAuthSyncPlan(etcd.access, goal);
     // A cluster that has been open so far serves on until the leader acts, unless a client has turned
     // access control on itself, or has disturbed the leader's attempt.
-    if (isEnabled && isReset) await closeGate(config, undefined);
-    if (actions.length > 0) {
+    const { enabled } = await queryAuthStatus(etcd.access);
+    const plan = enabled ? await readAuthSyncPlan(etcd.access, goal) : undefined;
+    if (plan?.isReset === true) await closeGate(config, undefined);
+    if (plan?.actions.length !== 0) {
       if (id !== leader) return;
       logLine((await syncUsersAndRoles(etcd.access, goal)).join("; "));
     }

@@ -37,7 +37,6 @@ export interface AuthSyncContext {
 }
 
 export interface AuthSyncPlan {
-  readonly isEnabled: boolean;
   /** Whether the actions replace all users and roles, and turn access control on. */
   readonly isReset: boolean;
   /** Empty if etcd enforces the settings. */
@@ -73,7 +72,6 @@ export function planAuthSync(
   desired: AccessControlConfig,
   { unenforced, markerRole, ownUser, logins }: AuthSyncContext,
 ): AuthSyncPlan {
-  const { enabled: isEnabled } = facts;
   const isMarked = facts.roles.has(markerRole);
   const withLogins = (
     more: readonly AccessControlConfig["users"][number][],
@@ -82,10 +80,10 @@ export function planAuthSync(
     users: [...desired.users, ...more],
   });
   // Data that an older agent stored has no marker role, and keeps its users.
-  const isTrusted = isEnabled && (isMarked || unenforced !== "wasOff");
+  const isTrusted = facts.enabled && (isMarked || unenforced !== "wasOff");
   if (desired.enabled && !isTrusted) {
     const actions = planAuthReset(facts, withLogins(logins ?? []), ownUser);
-    return { isEnabled, isReset: true, actions, marker: "add" };
+    return { isReset: true, actions, marker: "add" };
   }
   const roles = new Map([...facts.roles].filter(([role]) => role !== markerRole));
   const actions = planAuthActions(
@@ -93,7 +91,7 @@ export function planAuthSync(
     withLogins(logins ?? listExistingLogins(facts, desired)),
   );
   const marker = isMarked === desired.enabled ? "leave" : isMarked ? "delete" : "add";
-  return { isEnabled, isReset: false, actions, marker };
+  return { isReset: false, actions, marker };
 }
 
 /**

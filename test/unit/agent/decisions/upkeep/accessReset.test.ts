@@ -67,7 +67,7 @@ test("a reset deletes root first, and keeps the acting agent's user", () => {
 test("turning it off deletes the marker role, which clients could read afterwards", () => {
   expect(
     planAuthSync(buildState(true, {}, markerRole), { enabled: false, users: [] }, context),
-  ).toEqual({ isEnabled: true, isReset: false, actions: [{ kind: "disable" }], marker: "delete" });
+  ).toEqual({ isReset: false, actions: [{ kind: "disable" }], marker: "delete" });
 });
 
 test("without their keys, logins get their user's permissions, or go with it", () => {
