@@ -4,23 +4,27 @@
  * A backup's metadata says so, and is passed on to the sources that are made from it.
  */
 
+import { join } from "node:path";
+
 import { getHttpStatus } from "../../../components/contract/util/httpStatus.ts";
 import type { Bucket } from "../adapters/aws/s3.ts";
-import { BboltReader, readBucketItems } from "../adapters/datadir/bbolt.ts";
+import { readStoredAuthState } from "../adapters/datadir/authBuckets.ts";
+import { paths } from "../adapters/os/paths.ts";
 import { markNewData, readUnenforcedMarker } from "../adapters/volume/unenforcedMarker.ts";
-import { markerRolePrefix } from "../decisions/upkeep/accessReset.ts";
+import { deriveMarkerRole, markerRolePrefix } from "../decisions/upkeep/accessReset.ts";
 
 const markerRoleField = "marker-role";
 
-type AccessMetadata = Readonly<Record<string, string>>;
+export type AccessMetadata = Readonly<Record<string, string>>;
 
 const requiresMarkerRole: AccessMetadata = { [markerRoleField]: "required" };
 
-/** The metadata for a snapshot that this member has just taken. */
+/** The metadata for a snapshot of this member's own data. */
 export async function buildAccessMetadata(file: string): Promise<AccessMetadata> {
-  const roles = await BboltReader.with(file, (bolt) => readBucketItems(bolt, "authRoles"));
-  const isMarked = roles.some(({ key }) => key.toString().startsWith(markerRolePrefix));
-  return isMarked || (await readUnenforcedMarker()) === "wasOff" ? requiresMarkerRole : {};
+  const { roles } = await readStoredAuthState(file);
+  const isMarked = roles.some((role) => role.startsWith(markerRolePrefix));
+  const isRequired = isMarked || (await readUnenforcedMarker()) === "wasOff";
+  return isRequired ? requiresMarkerRole : {};
 }
 
 export async function readAccessMetadata(bucket: Bucket, key: string): Promise<AccessMetadata> {
@@ -28,7 +32,14 @@ export async function readAccessMetadata(bucket: Bucket, key: string): Promise<A
 }
 
 /** Marks the data that this member has restored from a source. */
-export async function markRestoredData(bucket: Bucket, sourceKey: string): Promise<void> {
+export async function markRestoredData(
+  bucket: Bucket,
+  sourceKey: string,
+  clusterUid: string,
+): Promise<void> {
+  const { enabled, roles } = await readStoredAuthState(join(paths.restoring, "member/snap/db"));
+  if (!enabled) return markNewData("wasOff");
+  if (roles.includes(deriveMarkerRole(clusterUid))) return markNewData("newData");
   const metadata = await readAccessMetadata(bucket, sourceKey).catch((error: unknown) => {
     // The data is here already, so a source that is gone since must not keep etcd down.
     if (getHttpStatus(error) === 404) return {};

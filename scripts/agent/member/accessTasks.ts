@@ -8,7 +8,7 @@ import { areClientsBlocked } from "../adapters/machine/clientBlock.ts";
 import { loadCachedApprovedState, type Machine } from "../adapters/machine/desiredState.ts";
 import { loadCachedWantedAccess } from "../adapters/machine/wantedState.ts";
 import { withLock } from "../adapters/os/lock.ts";
-import { describeError, logLine } from "../adapters/os/log.ts";
+import { logLine } from "../adapters/os/log.ts";
 import { paths } from "../adapters/os/paths.ts";
 import {
   fetchGatewayLogins,
@@ -66,30 +66,29 @@ async function checkAccess(machine: Machine): Promise<void> {
  */
 export async function requireConfiguredAccess(machine: Machine): Promise<void> {
   const { config } = await loadCachedApprovedState(machine);
-  await requireConfiguredUsers(machine, config).finally(() => checkAccess(machine));
+  // The first check blocks the clients if need be, and the second acts on the changed users.
+  await checkAccess(machine);
+  await requireConfiguredUsers(machine, config);
+  await checkAccess(machine);
   if (areClientsBlocked()) throw new Error("clients are still blocked");
 }
 
 async function requireConfiguredUsers(machine: Machine, config: MemberConfig): Promise<void> {
   const desired = await loadCachedWantedAccess(machine, config);
-  // A member is healthy without Parameter Store, too.
-  const logins = await fetchGatewayLogins(machine, desired).catch((error: unknown) => {
-    logLine(`cannot check the gateway's logins: ${describeError(error)}`);
-    return undefined;
-  });
-  const goal = { machine, desired, logins };
+  const goal = { machine, desired, logins: await fetchGatewayLogins(machine, desired) };
   await withEtcdClient(config.address, etcdCallTimeoutMs, async (etcd) => {
-    if (!desired.enabled && !(await queryAuthStatus(etcd.access)).enabled) return;
+    const { enabled } = await queryAuthStatus(etcd.access);
+    if (!desired.enabled && !enabled) return;
     const { id, leader } = await etcd.status();
     if (id === leader) {
       const done = await withLock(() => syncUsersAndRoles(etcd.access, goal), 60, paths.accessLock);
       if (done.length > 0) logLine(done.join("; "));
       return;
     }
-    const { isReset, actions } = await readAuthSyncPlan(etcd.access, goal);
-    const [first] = actions;
-    if (first === undefined) return;
-    const task = isReset ? "turn access control on" : `make a change (${formatAuthAction(first)})`;
+    const plan = enabled ? await readAuthSyncPlan(etcd.access, goal) : undefined;
+    if (plan?.actions.length === 0) return;
+    const first = plan?.isReset === false ? plan.actions[0] : undefined;
+    const task = first ? `make a change (${formatAuthAction(first)})` : "turn access control on";
     throw new Error(`the leader's agent has yet to ${task}, which takes it up to a minute`);
   });
 }

@@ -4,13 +4,14 @@
  */
 
 import type { MemberConfig } from "../../../components/contract/stored/memberConfig.ts";
-import { queryAuthStatus, withEtcdClient } from "../adapters/etcd/client.ts";
+import { isAccessDenied, queryAuthStatus, withEtcdClient } from "../adapters/etcd/client.ts";
+import { disconnectClients } from "../adapters/etcd/connections.ts";
 import { admitClients, areClientsBlocked, blockClients } from "../adapters/machine/clientBlock.ts";
 import type { Machine } from "../adapters/machine/desiredState.ts";
 import { readLastGoodRecord } from "../adapters/machine/goodRecord.ts";
-import { fetchWantedStateJson, loadCachedWantedAccess } from "../adapters/machine/wantedState.ts";
+import { loadCachedWantedAccess, tryFetchWantedState } from "../adapters/machine/wantedState.ts";
 import { withLock } from "../adapters/os/lock.ts";
-import { describeError, logLine } from "../adapters/os/log.ts";
+import { logLine } from "../adapters/os/log.ts";
 import { paths } from "../adapters/os/paths.ts";
 import { runOrThrow } from "../adapters/os/process.ts";
 import { startDeadline } from "../adapters/os/timeout.ts";
@@ -20,7 +21,7 @@ import {
   removeUnenforcedMarker,
   writeUnenforcedMarker,
 } from "../adapters/volume/unenforcedMarker.ts";
-import type { ClusterRecord } from "../cluster/record.ts";
+import type { ClusterRecord, RosterMember } from "../cluster/record.ts";
 import type { ActionContext } from "../recovery/context.ts";
 import { readAuthSyncPlan, syncUsersAndRoles } from "../upkeep/accessControl.ts";
 
@@ -35,12 +36,14 @@ export async function blockClientsBeforeStart(
   if ((await readUnenforcedMarker()) === undefined) return;
   // Settings that only a newer agent understands must not keep etcd down.
   const { enabled } = await loadCachedWantedAccess(machine, config).catch(() => config.access);
-  if (enabled) await withLock(() => closeGate(config, record), 60, paths.accessLock);
+  if (!enabled) return;
+  const roster = record?.roster ?? (await readLocalRoster(config));
+  await withLock(() => closeGate(config, roster), 60, paths.accessLock);
 }
 
 /**
- * Admits the clients if etcd enforces the settings. On the leader, it first makes etcd do so, except
- * for the gateway's logins, whose keys are in AWS. The caller holds `paths.accessLock`.
+ * Blocks or admits the clients, by whether etcd enforces the settings. On the leader, it makes etcd do
+ * so, except for the gateway's logins, whose keys are in AWS. The caller holds `paths.accessLock`.
  */
 export async function updateClientGate(machine: Machine, config: MemberConfig): Promise<void> {
   const desired = await loadCachedWantedAccess(machine, config);
@@ -51,23 +54,25 @@ export async function updateClientGate(machine: Machine, config: MemberConfig): 
     return;
   }
   if (!areClientsBlocked() && (await readUnenforcedMarker()) === undefined) return;
+  if (!areClientsBlocked()) await closeGateWhileServing(config);
   const goal = { machine, desired, logins: undefined };
   await withEtcdClient(config.address, etcdCallTimeoutMs, async (etcd) => {
-    const { id, leader, isLearner } = (await etcd.status().catch(() => undefined)) ?? {};
+    const status = await etcd.status().catch((error: unknown) => {
+      if (isAccessDenied(error)) throw error;
+    });
     // etcd is starting, or catching up.
-    if (leader === undefined || isLearner === true) return;
-    // A cluster that has been open so far serves on until the leader acts, unless a client has turned
-    // access control on itself, or has disturbed the leader's attempt.
-    const { enabled } = await queryAuthStatus(etcd.access);
-    const plan = enabled ? await readAuthSyncPlan(etcd.access, goal) : undefined;
-    if (plan?.isReset === true) await closeGate(config, undefined);
-    if (plan?.actions.length !== 0) {
-      if (id !== leader) return;
+    if (status?.leader === undefined || status.isLearner) return;
+    const isLeader = status.id === status.leader;
+    const isEnforced =
+      (await queryAuthStatus(etcd.access)).enabled &&
+      (await readAuthSyncPlan(etcd.access, goal)).actions.length === 0;
+    if (!isEnforced) {
+      if (!isLeader) return;
       logLine((await syncUsersAndRoles(etcd.access, goal)).join("; "));
     }
     await removeUnenforcedMarker();
     await openGate(config, "etcd enforces access control");
-    if (id === leader && desired.passwordKeys !== undefined) {
+    if (isLeader && desired.passwordKeys !== undefined) {
       // Upkeep adds the gateway's logins, and would otherwise begin up to a minute later.
       await runOrThrow("systemctl", ["start", "--no-block", "etcd-upkeep.service"]);
     }
@@ -83,19 +88,30 @@ export async function blockClientsIfTurnedOff(
     (await loadCachedWantedAccess(machine, config)).enabled;
   if (!(await isWanted()) || (await readUnenforcedMarker()) !== undefined) return;
   // The leader may have newer settings.
-  await startDeadline(2)(fetchWantedStateJson(machine)).catch((error: unknown) => {
-    logLine(`cannot fetch the access settings, using the last ones: ${describeError(error)}`);
-  });
+  await startDeadline(2)(tryFetchWantedState(machine)).catch(() => undefined);
   if (!(await isWanted())) return;
-  await closeGate(config, undefined);
   await writeUnenforcedMarker("wasOff");
+  await closeGateWhileServing(config);
 }
 
-async function closeGate(config: MemberConfig, record: ClusterRecord | undefined): Promise<void> {
+async function readLocalRoster(config: MemberConfig): Promise<readonly RosterMember[]> {
   const marker = await readVolumeMarker();
-  const known = record ?? (marker && (await readLastGoodRecord(marker)));
+  return (marker && (await readLastGoodRecord(marker)))?.roster ?? config.initialMembers;
+}
+
+/**
+ * The block drops only etcd's answers, so an open connection could still send requests. It drops the
+ * resets of closed connections too, so they are also closed before it begins.
+ */
+async function closeGateWhileServing(config: MemberConfig): Promise<void> {
+  const roster = await readLocalRoster(config);
+  await disconnectClients(config.address, roster).finally(() => closeGate(config, roster));
+  await disconnectClients(config.address, roster);
+}
+
+async function closeGate(config: MemberConfig, roster: readonly RosterMember[]): Promise<void> {
   const wasBlocked = areClientsBlocked();
-  await blockClients(config.address, known?.roster ?? config.initialMembers);
+  await blockClients(config.address, roster);
   if (!wasBlocked) logLine("blocked clients until etcd enforces access control");
 }
 

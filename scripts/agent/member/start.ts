@@ -131,7 +131,7 @@ export async function bootstrapInitialMember(
     markMemberJoined(context.machine.bucket, getStartingMember(context), record.generation),
   );
   await withFailpoints("formFirst:marker", () => writeVolumeMarker({ ...identity, instanceId }));
-  await markNewData();
+  await markNewData("wasOff");
   await installAndStartEtcd(context, joined, "new");
 }
 
@@ -148,7 +148,7 @@ export async function rejoinAsLearner(
   await stopEtcd();
   await withFailpoints("rejoin:format", () => formatAndMountBlankVolume(volumeId));
   await makeDataDirectory();
-  await markNewData();
+  await markNewData("newData");
   await withFailpoints("rejoin:marker", () =>
     writeVolumeMarker({ ...getMemberIdentity(context, record), instanceId }),
   );

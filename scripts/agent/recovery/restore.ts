@@ -65,7 +65,7 @@ export async function restoreMemberData(
     await withFailpoints("restore:intent", () => writeFileDurably(paths.restoringIntent, intent));
   }
   if (record.source.kind === "snapshot") {
-    await markRestoredData(context.machine.bucket, record.source.key);
+    await markRestoredData(context.machine.bucket, record.source.key, record.clusterUid);
   }
   const joined = await withFailpoints("restore:join", () =>
     markMemberJoined(context.machine.bucket, getStartingMember(context), record.generation),

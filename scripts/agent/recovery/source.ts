@@ -13,7 +13,11 @@ import { restoreSnapshot } from "../adapters/etcd/snapshot.ts";
 import { withFailpoints } from "../adapters/os/failpoint.ts";
 import { logLine } from "../adapters/os/log.ts";
 import { paths } from "../adapters/os/paths.ts";
-import { readAccessMetadata } from "../backup/accessMetadata.ts";
+import {
+  buildAccessMetadata,
+  readAccessMetadata,
+  type AccessMetadata,
+} from "../backup/accessMetadata.ts";
 import { readNearbyBackupReadings } from "../backup/readings.ts";
 import { checkDownloadedFile, fetchBackup, fetchVerifiedSnapshot } from "../backup/store.ts";
 import type { LogPosition } from "../cluster/logPosition.ts";
@@ -146,12 +150,7 @@ async function makeSourceFromArchive(
  */
 export async function uploadAndVerifySource(
   context: SourceContext,
-  {
-    file,
-    sha256,
-    mismatch,
-    metadata,
-  }: SnapshotFile & { readonly metadata?: Readonly<Record<string, string>> },
+  { file, sha256, mismatch, metadata }: SnapshotFile & { readonly metadata?: AccessMetadata },
   rank: LogPosition,
   folder: string,
 ): Promise<VerifiedSource> {
@@ -167,7 +166,7 @@ export async function uploadAndVerifySource(
   const ended = Promise.allSettled([tried]);
   let key: string;
   try {
-    key = await uploadSource(context, file, sha256, metadata);
+    key = await uploadSource(context, file, sha256, metadata ?? (await buildAccessMetadata(file)));
   } finally {
     // Wait after a failed upload too, because the caller then removes the folder.
     await runRecoveryStep("finishing the test restore", () => ended);
@@ -188,7 +187,7 @@ export async function uploadSource(
   { machine }: Pick<ActionContext, "machine">,
   file: string,
   sha256: string,
-  metadata: Readonly<Record<string, string>> = {},
+  metadata: AccessMetadata = {},
 ): Promise<string> {
   const { bucket } = machine;
   const key = buildSourceKey(sha256);

@@ -147,7 +147,8 @@ export async function convergeMember(
   const act = async (apply: () => Promise<ConvergeOutcome>): Promise<ConvergeOutcome> => {
     await prepareUpdate(update, running);
     // The agent that ran until now may be an older one, which writes no marker.
-    if (running && !old.access.enabled) await writeUnenforcedMarker("wasOff");
+    const isNewAgent = old.artifacts.agent.sha256 !== desired.config.artifacts.agent.sha256;
+    if (running && isNewAgent && !old.access.enabled) await writeUnenforcedMarker("wasOff");
     const outcome = await apply();
     if (outcome.kind === "done") {
       await removeOldArtifacts(desired.config, old);

@@ -23,7 +23,7 @@ import {
   loadMachineIdentity,
   type Machine,
 } from "../adapters/machine/desiredState.ts";
-import { fetchWantedStateJson } from "../adapters/machine/wantedState.ts";
+import { tryFetchWantedState } from "../adapters/machine/wantedState.ts";
 import { logLine, describeError } from "../adapters/os/log.ts";
 import type { MemberStatus } from "../cluster/memberList.ts";
 import { getRoster, type RecordReadResult, type RosterMember } from "../cluster/record.ts";
@@ -166,9 +166,8 @@ export async function verifyMember(
     // Health does not depend on the bucket: until the record can be read, the configured members
     // are expected.
     if (view?.kind !== "present") {
-      const read = await readClusterRecord(machine.bucket);
-      if (read.kind === "present") await fetchWantedStateJson(machine);
-      view = read;
+      view = await readClusterRecord(machine.bucket);
+      if (view.kind === "present") await tryFetchWantedState(machine);
     }
     return verifyMemberOnce({
       member: config.member,

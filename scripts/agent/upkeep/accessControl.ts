@@ -90,10 +90,12 @@ export async function readAuthSyncPlan(
  */
 export async function syncUsersAndRoles(calls: AuthCalls, goal: AuthGoal): Promise<string[]> {
   const { isReset, actions, revision, markerRole, marker } = await readAuthSyncPlan(calls, goal);
-  if (actions.some(({ kind }) => kind === "disable") && !isReset) await requireWantedOff(goal);
   // If the reset is interrupted, the next attempt must not trust what it finds.
   if (isReset) await writeUnenforcedMarker("wasOff");
-  if (marker === "delete") await calls.auth.roleDelete({ role: markerRole }, calls.bounded());
+  if (marker === "delete") {
+    await requireWantedOff(goal);
+    await calls.auth.roleDelete({ role: markerRole }, calls.bounded());
+  }
   const passwords = new Map(goal.logins?.map(({ name, password }) => [name, password]));
   for (const batch of batchAuthActions(actions)) {
     await Promise.all(batch.map((action) => applyAuthAction(calls, action, passwords)));
@@ -131,7 +133,7 @@ export async function readAuthState(
 ): Promise<EtcdAuthState> {
   const readRole = async (role: string): Promise<[string, readonly KeyRangePermission[]]> => [
     role,
-    (await auth.roleGet({ role }, bounded())).perm.map(parseEtcdPermission),
+    (await auth.roleGet({ role }, bounded())).perm.flatMap(parseEtcdPermission),
   ];
   const [users, roles] = await Promise.all([
     readUsers({ auth, bounded }),
@@ -144,12 +146,11 @@ function parseEtcdPermission(perm: {
   readonly permType: unknown;
   readonly key: Buffer;
   readonly range_end: Buffer;
-}): KeyRangePermission {
+}): KeyRangePermission[] {
   const access = accessByPermissionType[String(perm.permType)];
-  if (access === undefined) {
-    throw new Error(`etcd has an unknown permission type: ${String(perm.permType)}`);
-  }
-  return { key: perm.key.toString("hex"), end: perm.range_end.toString("hex"), access };
+  // etcd stores any number that a client gives as the type, and allows nothing for an unknown one.
+  if (access === undefined) return [];
+  return [{ key: perm.key.toString("hex"), end: perm.range_end.toString("hex"), access }];
 }
 
 async function applyAuthAction(

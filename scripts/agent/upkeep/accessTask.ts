@@ -10,9 +10,8 @@ import {
   type AuthStatus,
   type EtcdEndpoint,
 } from "../adapters/etcd/client.ts";
-import { fetchWantedStateJson, loadCachedWantedAccess } from "../adapters/machine/wantedState.ts";
+import { loadCachedWantedAccess, tryFetchWantedState } from "../adapters/machine/wantedState.ts";
 import { withLock } from "../adapters/os/lock.ts";
-import { describeError, logLine } from "../adapters/os/log.ts";
 import { paths } from "../adapters/os/paths.ts";
 import { summarizeUnmanagedUsers } from "../decisions/upkeep/accessControl.ts";
 import { fetchGatewayLogins, readUsers, syncUsersAndRoles } from "./accessControl.ts";
@@ -65,11 +64,7 @@ export async function syncAuthIfDue(
 /** Users follow the newest desired state, as revoked certificates do: a client needs both. */
 async function loadDesiredAccess(view: UpkeepObservation): Promise<AccessControlConfig> {
   // Waiting again for a bucket that has just failed would delay the next minute's metrics.
-  if (view.bucketProblem === undefined) {
-    await fetchWantedStateJson(view.machine).catch((error: unknown) => {
-      logLine(`cannot fetch the access settings, using the last ones: ${describeError(error)}`);
-    });
-  }
+  if (view.bucketProblem === undefined) await tryFetchWantedState(view.machine);
   return loadCachedWantedAccess(view.machine, view.config);
 }
 

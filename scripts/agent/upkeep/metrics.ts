@@ -295,7 +295,7 @@ export function computeMetricValues(
   return {
     cluster: machine.cluster,
     member: machine.member,
-    healthy: own.healthy && !isAtLimit,
+    healthy: own.healthy && !isAtLimit && view.areClientsBlocked !== true,
     ...(isAtLimit && { connectionsAtLimit }),
     hasLeader: status?.leader !== undefined,
     isLeader,

@@ -15,6 +15,7 @@ import { findConnectionsAtLimit } from "../adapters/etcd/connectionLimit.ts";
 import { readEtcdCounters, type EtcdCounters } from "../adapters/etcd/metrics.ts";
 import { readAgentState, type AgentState } from "../adapters/machine/agentState.ts";
 import type { Machine } from "../adapters/machine/desiredState.ts";
+import { areClientsBlocked } from "../adapters/machine/clientBlock.ts";
 import { readLastGoodRecord } from "../adapters/machine/goodRecord.ts";
 import { readEarliestCertificateExpiry } from "../adapters/machine/tlsFiles.ts";
 import { describeError } from "../adapters/os/log.ts";
@@ -47,6 +48,7 @@ export interface UpkeepObservation extends UpkeepFacts {
   readonly certificateDaysLeft: number | undefined;
   readonly memoryUsedPercent: number | undefined;
   readonly isRootDiskFull?: boolean;
+  readonly areClientsBlocked?: boolean;
   /** The number of connections, if this machine's etcd accepts no new one. */
   readonly connectionsAtLimit?: number | undefined;
 }
@@ -96,6 +98,7 @@ export async function observeForUpkeep(
     certificateDaysLeft: await certificateDaysLeft(machine, Date.now()),
     memoryUsedPercent: await readMemoryPeak().catch(() => undefined),
     isRootDiskFull: await isRootDiskFull(),
+    areClientsBlocked: areClientsBlocked(),
     connectionsAtLimit: atLimit?.count,
     archivedAt: (await stat(paths.journal).catch(() => undefined))?.mtimeMs,
     archiveGapSince: (await stat(paths.archiveGap).catch(() => undefined))?.mtimeMs,

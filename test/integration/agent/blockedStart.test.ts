@@ -11,7 +11,7 @@ import {
   buildRollCallRecord,
   installStubs,
 } from "../../support/agent/agentMachine.ts";
-import { putBackup } from "../../support/agent/archiveSupport.ts";
+import { putBackupFile } from "../../support/agent/archiveSupport.ts";
 import { FakeS3 } from "../../support/agent/fakeS3.ts";
 import { EtcdProcesses } from "../../support/etcd/etcdProcesses.ts";
 import { ensureDefaultEtcd } from "../../support/etcd/etcdPrograms.ts";
@@ -21,6 +21,11 @@ const etcdFolder = await ensureDefaultEtcd();
 const etcd = new EtcdProcesses(join(folder, "etcd"), etcdFolder);
 const [source = assert.fail()] = await etcd.form(["m1"]);
 await etcd.put(source, "key", "value");
+const snapshots = { off: join(folder, "off.db"), on: join(folder, "on.db") };
+await etcd.etcdctl(source, "snapshot", "save", snapshots.off);
+await etcd.etcdctl(source, "user", "add", "root:known");
+await etcd.etcdctl(source, "auth", "enable");
+await etcd.etcdctl(source, "--user=root:known", "snapshot", "save", snapshots.on);
 after(installStubs(folder));
 after(async () => {
   await etcd.end();
@@ -73,13 +78,15 @@ for (const enabled of [true, false]) {
   });
 }
 
-for (const [metadata, reason] of [
-  [{}, "newData"],
-  [{ "marker-role": "required" }, "wasOff"],
+for (const [auth, metadata, reason] of [
+  ["off", {}, "wasOff"],
+  ["on", {}, "newData"],
+  ["on", { "marker-role": "required" }, "wasOff"],
 ] as const) {
-  test(`restored data (${reason}) blocks clients, also after a reboot, until it is enforced`, async (t) => {
+  test(`restored data (${auth}, ${reason}) blocks clients, also after a reboot, until it is enforced`, async (t) => {
     const { s3, machine } = await createMachine(t, true, {});
-    s3.objectMetadata.set((await putBackup(etcd, source, 1, s3)).key, metadata);
+    const origin = { member: "m1", generation: 1, takenAt: Date.now() };
+    s3.objectMetadata.set((await putBackupFile(snapshots[auth], origin, s3)).key, metadata);
     for (const kind of ["attest", "propose", "restore"])
       assert.equal((await machine.round()).kind, kind);
     assert.equal(wasBlockedAtStart(), true);

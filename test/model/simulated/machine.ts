@@ -19,6 +19,7 @@ export const fetchRevokedClients = nothing;
 export const markNewData = nothing;
 export const markRestoredData = nothing;
 export const readAccessMetadata = (): Promise<object> => done({});
+export const buildAccessMetadata = readAccessMetadata;
 export const blockClientsBeforeStart = nothing;
 export const refreshRevocationList = nothing;
 export const installPrivateKeys = nothing;

@@ -6,6 +6,7 @@ import {
   etcdAdminUsers,
   etcdRootUser,
 } from "../../../../components/contract/access/accessControl.ts";
+import { readStoredAuthState, type StoredAuthState } from "./authBuckets.ts";
 import { BboltReader, readBucketItems } from "./bbolt.ts";
 import { writeBboltDatabase, type SortedKeyValues } from "./bboltWriter.ts";
 import { hasMoveAlarm, isMoveAlarmItem } from "./moveAlarm.ts";
@@ -24,7 +25,7 @@ export async function cleanImportedSnapshot<Snapshot extends { file: string; sha
 ): Promise<Snapshot> {
   const { file } = snapshot;
   const isReadOnly = await hasMoveAlarm(file);
-  const hasUsers = !isOwn && (await BboltReader.with(file, hasAccessSettings));
+  const hasUsers = !isOwn && hasAccessSettings(await readStoredAuthState(file));
   if (!isReadOnly && !hasUsers) return snapshot;
   if (isReadOnly) {
     log(
@@ -47,13 +48,10 @@ export async function cleanImportedSnapshot<Snapshot extends { file: string; sha
 }
 
 /** Every cluster has the administrators, which allow nothing while access control is off. */
-async function hasAccessSettings(bolt: BboltReader): Promise<boolean> {
-  const hasOthers = async (bucket: string, usual: readonly string[]): Promise<boolean> =>
-    (await readBucketItems(bolt, bucket)).some(({ key }) => !usual.includes(key.toString()));
-  const enabledFlag = await (await bolt.bucket("auth"))?.get("authEnabled");
+function hasAccessSettings({ enabled, users, roles }: StoredAuthState): boolean {
   return (
-    enabledFlag?.[0] === 1 ||
-    (await hasOthers("authUsers", etcdAdminUsers)) ||
-    (await hasOthers("authRoles", [etcdRootUser]))
+    enabled ||
+    users.some((user) => !etcdAdminUsers.includes(user)) ||
+    roles.some((role) => role !== etcdRootUser)
   );
 }

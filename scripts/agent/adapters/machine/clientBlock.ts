@@ -29,8 +29,6 @@ export async function blockClients(
   address: string,
   roster: readonly RosterMember[],
 ): Promise<void> {
-  // The flag comes first, so that rules are never left behind without it.
-  await writeFileDurably(paths.clientsBlocked, "");
   // Only etcd's own packets match, so that a closed port still refuses connections at once.
   const { uid } = await stat(paths.pkiFiles.serverKey);
   const answers = ["ipproto", "tcp", "sport", `${tcpPorts.client}`, "uidrange", `${uid}-${uid}`];
@@ -44,6 +42,7 @@ export async function blockClients(
   if ((await listRules(address, rulePriorities.clients)).length === 0) {
     await addRule(rulePriorities.clients, "blackhole");
   }
+  await writeFileDurably(paths.clientsBlocked, "");
 }
 
 export async function admitClients(address: string): Promise<void> {

@@ -40,6 +40,13 @@ export async function fetchWantedStateJson(machine: Machine): Promise<string | u
   return text;
 }
 
+/** After a failure, the last copy stays in use. */
+export async function tryFetchWantedState(machine: Machine): Promise<void> {
+  await fetchWantedStateJson(machine).catch((error: unknown) => {
+    logLine(`cannot fetch the access settings, using the last ones: ${describeError(error)}`);
+  });
+}
+
 /**
  * Reads the newest access settings that this machine has fetched. The approved ones may grant
  * permissions that have been removed since. They apply only before the first fetch, and in place of

@@ -28,7 +28,7 @@ export async function removeUnenforcedMarker(): Promise<void> {
  * Marks the data of a new cluster, a restore or a rejoin. Its etcd has no connection yet that earlier
  * permissions could have allowed, so there is nothing for member/accessWatch.ts to compare with.
  */
-export async function markNewData(reason: UnenforcedReason = "newData"): Promise<void> {
+export async function markNewData(reason: UnenforcedReason): Promise<void> {
   await writeUnenforcedMarker(reason);
   await rm(paths.enforcedPermissions, { force: true });
 }

@@ -102,6 +102,14 @@ void describe("etcd's users", { timeout: scaleDeadline(300_000) }, () => {
     await assertRevoked();
   });
 
+  void it("verify fails while it cannot check the gateway's logins", async (t) => {
+    cluster.cloud.parameters.set(keyParameter, "");
+    t.after(() => cluster.cloud.parameters.set(keyParameter, ownKey));
+    const { exitCode, stderr } = await cluster.agent("m1", "verify", "--timeout-seconds", "5");
+    assert.equal(exitCode, 1);
+    assert.match(stderr, /password-key holds no private key/);
+  });
+
   void it("a reboot without the newest desired state brings no permission back", async (t) => {
     cluster.cloud.refuse = (key) => key.endsWith("/wanted");
     t.after(() => (cluster.cloud.refuse = () => false));

@@ -8,7 +8,7 @@ import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { after, it } from "node:test";
+import { after, it, type TestContext } from "node:test";
 import { Etcd3 } from "etcd3";
 import { execa } from "execa";
 import { statusResponseSchema } from "../../../../components/contract/api/agentResponses.ts";
@@ -72,6 +72,18 @@ async function callFromOutside(member: string, ...args: string[]): Promise<strin
   return ran.exitCode === 0 ? ran.stdout : (ran.stderr.split("\n").at(-1) ?? "");
 }
 
+const countConnections = () =>
+  execFileSync("ss", ["-Htn", "state", "established", "dst", "10.9.0.2"], { encoding: "utf8" })
+    .split("\n")
+    .filter(Boolean).length;
+
+async function connectFromOutside(t: TestContext, member: string): Promise<void> {
+  const url = `telnet://${cluster.addressOf(member)}:2379`;
+  const curl = spawn("nsenter", [...inClient, "curl", "-qs", "--noproxy", "*", url]);
+  t.after(() => curl.kill());
+  await until("the client is connected", () => countConnections() === 1);
+}
+
 const denied = "Error: etcdserver: permission denied";
 
 async function verify(member: string, seconds = scaleDeadline(30)) {
@@ -87,7 +99,7 @@ async function verifyAll(): Promise<void> {
 
 const listUsers = async () => (await cluster.etcdctl(leader, "user", "list")).split("\n");
 
-it("a client that has turned access control on itself is blocked, and loses what it gave itself", async () => {
+it("a client that has turned access control on itself is blocked, and loses what it gave itself", async (t) => {
   await verifyAll();
   for (const line of [
     "user add root:known",
@@ -105,8 +117,10 @@ it("a client that has turned access control on itself is blocked, and loses what
     await cluster.etcdctlAs("app", ...line.split(" "));
   }
   assert.equal(await callFromOutside(follower, "get", "/secret"), "/secret\n1");
+  await connectFromOutside(t, follower);
   cluster.publish({ enabled: true, users });
   assert.match((await verify(follower, 5)).stderr, /has yet to turn access control on/);
+  assert.equal(countConnections(), 0);
   assert.equal(await callFromOutside(follower, "get", "/secret"), "no answer");
   await verifyAll();
   assert.equal(await callFromOutside(follower, "get", "/secret"), denied);
@@ -120,26 +134,17 @@ it("a client that has turned access control on itself is blocked, and loses what
   assert.equal(listRules(), usualRules);
 });
 
-it("when verify ends, a changed permission is in force, and an administrator's user is still there", async () => {
+it("when verify ends, a changed permission is in force, and an administrator's user is still there", async (t) => {
   await cluster.etcdctl(leader, "user", "add", "lea", "--no-password");
   const permissions = [{ prefix: "/secret", access: "read" }];
   cluster.publish({ enabled: true, users: [{ name: "app", permissions }] });
   assert.match((await verify(follower, 5)).stderr, /has yet to make a change \(grant /);
   await verifyAll();
   assert.equal(await callFromOutside(follower, "put", "/app/a", "1"), denied);
-  const watch = spawn("nsenter", [
-    ...inClient,
-    ...["curl", "-qs", "--noproxy", "*", `telnet://${cluster.addressOf(follower)}:2379`],
-  ]);
-  const countConnections = () =>
-    execFileSync("ss", ["-Htn", "state", "established", "dst", "10.9.0.2"], { encoding: "utf8" })
-      .split("\n")
-      .filter(Boolean).length;
-  await until("the client is connected", () => countConnections() === 1);
+  await connectFromOutside(t, follower);
   cluster.publish({ enabled: true, users });
   await verifyAll();
   assert.equal(countConnections(), 0);
-  watch.kill();
   assert.equal(await callFromOutside(follower, "get", "/secret"), denied);
   assert.ok((await listUsers()).includes("lea"));
 });
@@ -195,11 +200,14 @@ it("a reset that a client disturbs is not trusted, and is repeated", async () =>
     hosts: `https://${cluster.addressOf(follower)}:2379`,
     credentials: { rootCertificate, certChain, privateKey },
   });
+  await etcd.auth.roleAdd({ name: "odd" });
+  const perm = { permType: 7 as never, key: Buffer.from("a"), range_end: Buffer.of() };
+  await etcd.auth.roleGrantPermission({ name: "odd", perm });
   const ended = new AbortController();
   const loop = (async () => {
     while (!ended.signal.aborted) {
-      await etcd.auth.userAdd({ name: "app", options: { no_password: true } }).catch(String);
-      await etcd.auth.userGrantRole({ user: "app", role: "root" }).catch(String);
+      await etcd.auth.userAdd({ name: "eve", options: { no_password: true } }).catch(String);
+      await etcd.auth.userGrantRole({ user: "eve", role: "root" }).catch(String);
     }
   })();
   cluster.publish({ enabled: true, users });
@@ -207,9 +215,23 @@ it("a reset that a client disturbs is not trusted, and is repeated", async () =>
   ended.abort();
   await loop;
   etcd.close();
-  assert.ok(problems["access"]);
+  assert.equal(problems["access"], "a client changed etcd's users while they were being replaced");
   await verifyAll();
-  assert.equal(await callFromOutside(follower, "get", "/secret"), denied);
+  assert.ok(!(await listUsers()).includes("eve"));
+});
+
+it("a client that has locked the agents out is blocked too", async () => {
+  cluster.publish({ enabled: false, users });
+  await verifyAll();
+  await cluster.etcdctlAs("app", "user", "delete", `agent-${follower}`);
+  await cluster.etcdctlAs("app", "auth", "enable");
+  cluster.publish({ enabled: true, users });
+  const agent = new BootedAgent(cluster, follower);
+  await until("the follower blocks clients", () => listRules().includes("blackhole"), 90).finally(
+    () => agent.stop(),
+  );
+  assert.equal(await callFromOutside(follower, "put", "/app/a", "1"), "no answer");
+  await verifyAll();
 });
 
 it("restored data with access control keeps its users, but clients wait for today's permissions", async () => {
@@ -223,7 +245,7 @@ it("restored data with access control keeps its users, but clients wait for toda
     writeFileSync(markerOf(name), "newData");
   }
   assert.match((await verify(follower, 5)).stderr, /has yet to make a change \(revoke /);
-  assert.equal(existsSync(markerOf(follower)), true);
+  assert.equal(await callFromOutside(follower, "get", "/secret"), "no answer");
   await verifyAll();
   assert.equal(existsSync(markerOf(follower)), false);
   assert.equal(await callFromOutside(follower, "get", "/secret"), denied);
