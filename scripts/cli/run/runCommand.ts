@@ -95,9 +95,10 @@ export async function runCommand(spec: CommandSpec, run: () => Promise<number>):
     (error: unknown) => ({ error }),
   );
   commandContext.onTarget = undefined;
+  commandContext.verb = undefined;
   await started;
   const { isConfirmed, revisions } = commandContext;
-  await write?.(classifyCommandOutcome(spec, exit, isConfirmed), revisions).catch(warn);
+  await write?.(classifyCommandOutcome(spec, exit, isConfirmed), revisions.splice(0)).catch(warn);
   if ("error" in exit) throw exit.error;
   return exit.code;
 }
