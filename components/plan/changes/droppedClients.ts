@@ -58,7 +58,9 @@ function isStillIssued({ client, pem }: LedgerCertificate, { issued }: ClientsOf
   return own.some(({ isNameless }) => !isNameless) || (own.length > 0 && !hasCommonName(pem));
 }
 
-/** The lines to paste. A program's line repeats the other entries, so that it replaces the old one. */
+/**
+ * The lines to paste. A program's line repeats the other entries, so that it replaces the old one.
+ */
 function formatRevocationLines(raised: ClientLedger["revokedKeys"], run: ClientsOfRun): string[] {
   if (run.fromStackConfig === true) {
     return Object.entries(raised).map(

@@ -61,8 +61,8 @@ async function checkAccess(machine: Machine): Promise<void> {
 }
 
 /**
- * Throws unless this member enforces the newest permissions and revocations, also on connections that
- * were open before. What this member can do for that, it does now.
+ * Throws unless this member enforces the newest permissions and revocations, also on connections
+ * that were open before. What this member can do for that, it does now.
  */
 export async function requireConfiguredAccess(machine: Machine): Promise<void> {
   const { config } = await loadCachedApprovedState(machine);

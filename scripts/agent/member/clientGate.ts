@@ -42,8 +42,9 @@ export async function blockClientsBeforeStart(
 }
 
 /**
- * Blocks or admits the clients, by whether etcd enforces the settings. On the leader, it makes etcd do
- * so, except for the gateway's logins, whose keys are in AWS. The caller holds `paths.accessLock`.
+ * Blocks or admits the clients, by whether etcd enforces the settings. On the leader, it makes etcd
+ * do so, except for the gateway's logins, whose keys are in AWS. The caller holds
+ * `paths.accessLock`.
  */
 export async function updateClientGate(machine: Machine, config: MemberConfig): Promise<void> {
   const desired = await loadCachedWantedAccess(machine, config);
@@ -79,7 +80,9 @@ export async function updateClientGate(machine: Machine, config: MemberConfig): 
   });
 }
 
-/** Blocks the clients if etcd has access control off, though it had enforced it, and still should. */
+/**
+ * Blocks the clients if etcd has access control off, though it had enforced it, and still should.
+ */
 export async function blockClientsIfTurnedOff(
   machine: Machine,
   config: MemberConfig,
@@ -100,8 +103,8 @@ async function readLocalRoster(config: MemberConfig): Promise<readonly RosterMem
 }
 
 /**
- * The block drops only etcd's answers, so an open connection could still send requests. It drops the
- * resets of closed connections too, so they are also closed before it begins.
+ * The block drops only etcd's answers, so an open connection could still send requests. It drops
+ * the resets of closed connections too, so they are also closed before it begins.
  */
 async function closeGateWhileServing(config: MemberConfig): Promise<void> {
   const roster = await readLocalRoster(config);

@@ -46,7 +46,9 @@ const accessByPermissionType: Readonly<Record<string, KeyAccess>> = {
 export interface AuthGoal {
   readonly machine: Machine;
   readonly desired: AccessControlConfig;
-  /** Undefined if their keys were not read. The logins that etcd has then stay, and none is added. */
+  /**
+   * Undefined if their keys were not read. The logins that etcd has then stay, and none is added.
+   */
   readonly logins: readonly GatewayLogin[] | undefined;
 }
 

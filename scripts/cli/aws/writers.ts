@@ -42,7 +42,7 @@ export async function readCommandEvents(
   }
 }
 
-/** Names a person only for a revision that their command recorded, and nobody else's. */
+/** Names a person only for a revision that their command recorded, and no one else's. */
 export function addPeopleToChanges(
   { changes, encoding }: Pick<AgentResponse<"history">, "changes" | "encoding">,
   events: readonly ClusterEvent[],

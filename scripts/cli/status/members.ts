@@ -58,7 +58,9 @@ export interface MemberStatusRow {
   readonly crashLoop?: AgentStatusAnswer["crashLoop"];
   /** Present if etcd accepts no new connection, and is healthy otherwise. Metrics have no addresses. */
   readonly connectionLimit?: AgentStatusAnswer["connectionLimit"];
-  /** Present if etcd is healthy, but its agent keeps clients away until it enforces access control. */
+  /**
+   * Present if etcd is healthy, but its agent keeps clients away until it enforces access control.
+   */
   readonly areClientsBlocked?: boolean | undefined;
   /** etcd may or may not serve, and `health` says why that is not known. */
   readonly isHealthUnknown?: boolean | undefined;

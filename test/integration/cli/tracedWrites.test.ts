@@ -143,7 +143,7 @@ test("an event has the verb and the revision, and nothing else that was typed", 
   assert.deepEqual(findEncodedForms(readEventObjects().join("\n"), mark), []);
 });
 
-test("without the events, history still lists the changes, and says why it names nobody", async (t) => {
+test("without the events, history still lists the changes, and says why it names no one", async (t) => {
   const { refuse } = cluster.s3;
   cluster.s3.refuse = (key) => key.startsWith("events/");
   t.after(() => (cluster.s3.refuse = refuse));

@@ -1,7 +1,7 @@
 /**
  * Keeps clients away from this member's etcd, with routing rules that drop its answers from the
- * client port. `ip` is on every image, which no packet filter is. The rules outlast restarts of etcd
- * and of the agent. After a reboot, etcd starts only with the agent's permit.
+ * client port. `ip` is on every image, which no packet filter is. The rules outlast restarts of
+ * etcd and of the agent. After a reboot, etcd starts only with the agent's permit.
  */
 
 import { existsSync } from "node:fs";

@@ -1,6 +1,6 @@
 /**
- * The marker of data that is not known to enforce the program's access control. It is on the volume,
- * to outlast the machine, and outside the data directory, which a restore replaces.
+ * The marker of data that is not known to enforce the program's access control. It is on the
+ * volume, to outlast the machine, and outside the data directory, which a restore replaces.
  */
 
 import { rm } from "node:fs/promises";
@@ -25,8 +25,9 @@ export async function removeUnenforcedMarker(): Promise<void> {
 }
 
 /**
- * Marks the data of a new cluster, a restore or a rejoin. Its etcd has no connection yet that earlier
- * permissions could have allowed, so there is nothing for member/accessWatch.ts to compare with.
+ * Marks the data of a new cluster, a restore or a rejoin. Its etcd has no connection yet that
+ * earlier permissions could have allowed, so there is nothing for member/accessWatch.ts to compare
+ * with.
  */
 export async function markNewData(reason: UnenforcedReason): Promise<void> {
   await writeUnenforcedMarker(reason);

@@ -53,14 +53,16 @@ const creationOrder: readonly AuthAction["kind"][] = [
   "enable",
 ];
 
-/** etcd hashes each new password for about 0.1 s, and a batch has to end within a call's deadline. */
+/**
+ * etcd hashes each new password for about 0.1 s, and a batch has to end within a call's deadline.
+ */
 const maxBatchCalls = 12;
 
 export const markerRolePrefix = managedRoleName("~");
 
 /**
- * An empty role that the leader's agent adds once it has turned access control on, and deletes before
- * it turns it off. Clients cannot forge it, because they do not know the cluster's uid.
+ * An empty role that the leader's agent adds once it has turned access control on, and deletes
+ * before it turns it off. Clients cannot forge it, because they do not know the cluster's uid.
  */
 export function deriveMarkerRole(clusterUid: string): string {
   const digest = createHash("sha256").update(`access control of ${clusterUid}`).digest("hex");
@@ -95,9 +97,9 @@ export function planAuthSync(
 }
 
 /**
- * Replaces all users and roles, and turns access control on. The acting agent's user gets an unknown
- * password instead of being deleted, or a client that turned access control on in between would lock
- * the agent out. The role root stays too: it always allows everything.
+ * Replaces all users and roles, and turns access control on. The acting agent's user gets an
+ * unknown password instead of being deleted, or a client that turned access control on in between
+ * would lock the agent out. The role root stays too: it always allows everything.
  */
 function planAuthReset(
   { enabled, users, roles }: EtcdAuthState,
@@ -110,7 +112,8 @@ function planAuthReset(
     users: new Map(ownRoles === undefined ? [] : [[ownUser, ownRoles]]),
     roles: new Map(roles.has(etcdRootUser) ? [[etcdRootUser, []]] : []),
   };
-  // etcd keeps root while access control is on, so a plan that is out of date fails at its first step.
+  // etcd keeps root while access control is on, so a plan that is out of date fails at its first
+  // step.
   const doomed = [...users.keys()]
     .filter((user) => user !== ownUser)
     .toSorted((a, b) => Number(b === etcdRootUser) - Number(a === etcdRootUser));
