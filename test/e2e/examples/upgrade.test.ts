@@ -1,7 +1,7 @@
 /**
  * Tests that a running cluster of the previous release, with that release's stack file, data, an
- * operator and revoked keys, goes to this release, back, and forward again, each in one `pulumi up`
- * under a writer, and that each release's command works on the other's cluster.
+ * operator, revoked keys and a hand-made user, goes to this release, back, and forward again, each
+ * in one `pulumi up` under a writer, and that each release's command works on the other's cluster.
  */
 
 import assert from "node:assert/strict";
@@ -22,7 +22,7 @@ import { copyKeys, exportState, tryKeys } from "./people/copiedSecrets.ts";
 import { createPeople, findMachinePid, listOperators } from "./people/shop.ts";
 import { readEtcdStarts, readOutputs, runFrom, type ShopOutputs } from "./people/shop.ts";
 import { holdWatches } from "./people/watches.ts";
-import { startWriter } from "./people/writer.ts";
+import { readEtcdctlCommand, startWriter } from "./people/writer.ts";
 
 const release = { commit: "0bea9462", version: "0.5.0", etcdVersion: "3.7.4" } as const;
 
@@ -118,6 +118,24 @@ async function assertCommandWorks(stack: ExampleStack, folder: string, version: 
   assert.match((await must("node", verify, place)).stdout, /^all 3 members verified$/m);
 }
 
+/** Makes a user that the program does not know. Returns a check that its password and role work. */
+async function addHandMadeUser(stack: ExampleStack, folder: string, outputs: ShopOutputs) {
+  for (const line of [
+    "put /audit/key kept",
+    "role add auditors",
+    "role grant-permission auditors read /audit/key",
+    "user add auditor:password",
+    "user grant-role auditor auditors",
+  ])
+    await runAsOperator(stack, folder, `etcdctl ${line}`);
+  const etcdctl = [...(await readEtcdctlCommand(stack)), "--user=auditor:password"];
+  return async () => {
+    const bastion = await findMachinePid(outputs.bastionHost);
+    const read = await runFrom(bastion, [...etcdctl, "get", "/audit/key"]);
+    assert.equal(read.stdout, "/audit/key\nkept", read.stderr);
+  };
+}
+
 /** After a revocation, each agent closes its clients' connections once, and then notes that. */
 async function waitUntilRevocationsEnforced({ members }: ShopOutputs): Promise<void> {
   for (const { name, address } of members) {
@@ -178,6 +196,7 @@ example(
     const outputs = await readOutputs(stack);
     await assertAgentsOf(earlier, outputs);
     await runAsOperator(stack, earlier, `etcdctl put /app/earlier ${release.commit}`);
+    const assertHandMadeUserWorks = await addHandMadeUser(stack, earlier, outputs);
     const before = await readLastingFacts(stack);
     // The stack has no machine for applications, so the writer borrows a member's address.
     const from = await findMachinePid(outputs.members[0]?.address ?? "");
@@ -193,6 +212,7 @@ example(
       assert.deepEqual(await readLastingFacts(stack), before);
       assert.deepEqual(await listAccepting(), []);
       await assertStillConnected();
+      await assertHandMadeUserWorks();
     };
 
     await moveTo("current");
@@ -228,6 +248,7 @@ example(
       "etcdctl get /app/earlier --print-value-only",
     );
     assert.equal(value, release.commit);
+    await assertHandMadeUserWorks();
   },
   { create, stackName, upSeconds: 1200, prepare },
 );
