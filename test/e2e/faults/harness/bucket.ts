@@ -62,6 +62,11 @@ export class BucketView {
     return (await object.Body?.transformToString()) ?? "";
   }
 
+  async bytes(Key: string): Promise<Buffer> {
+    const { Body } = await this.#s3.getObject({ Bucket: this.#name, Key });
+    return Buffer.from((await Body?.transformToByteArray()) ?? []);
+  }
+
   async download(Key: string, file: string): Promise<void> {
     await writeFile(file, (await this.#s3.getObject({ Bucket: this.#name, Key })).Body as Readable);
   }
