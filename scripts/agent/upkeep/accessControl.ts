@@ -12,6 +12,7 @@ import { readPrivateKeyParameter } from "../adapters/aws/parameterStore.ts";
 import { queryAuthStatus, type AuthCalls } from "../adapters/etcd/client.ts";
 import { loadCachedApprovedState, type Machine } from "../adapters/machine/desiredState.ts";
 import { fetchWantedStateJson, loadCachedWantedAccess } from "../adapters/machine/wantedState.ts";
+import { describeError } from "../adapters/os/log.ts";
 import { readVolumeMarker } from "../adapters/volume/filesystem.ts";
 import {
   readUnenforcedMarker,
@@ -122,10 +123,13 @@ export async function readUsers({
   bounded,
 }: Pick<AuthCalls, "auth" | "bounded">): Promise<EtcdAuthState["users"]> {
   const { users } = await auth.userList(bounded());
-  const readUser = async (name: string): Promise<[string, readonly string[]]> => [
-    name,
-    (await auth.userGet({ name }, bounded())).roles,
-  ];
+  const readUser = async (name: string): Promise<[string, readonly string[]]> => {
+    // etcd answers the same for a user that was just deleted as for an agent that it refuses.
+    const { roles } = await auth.userGet({ name }, bounded()).catch((cause: unknown) => {
+      throw new Error(`cannot read etcd's user ${name}: ${describeError(cause)}`, { cause });
+    });
+    return [name, roles];
+  };
   return new Map(await Promise.all(users.map(readUser)));
 }
 
