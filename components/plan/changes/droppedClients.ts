@@ -103,6 +103,12 @@ export function checkDroppedClients(
           ({ client, key, lastDay }) =>
             `The program no longer issues the certificate of ${client}, whose key ${key} is valid until ${lastDay}.`,
         ),
+        ...dropped
+          .filter(({ client }) => run.issued.some((each) => each.client === client))
+          .map(
+            ({ client }) =>
+              `${client} still has a certificate for the gateway. Revoking its key replaces that certificate and its login too, so deliver the new ones.`,
+          ),
         "This revokes the keys, which cannot be undone:",
         ...formatRevocationLines(raised, run).map((line) => `  ${line}`),
       ],

@@ -33,7 +33,7 @@ import { requireMember, findClientTls, type ClusterStackOutputs } from "../stack
 import { addStackFlagsToCommands } from "../stack/suggestedCommands.ts";
 import { decodeText } from "../terminal/decodeText.ts";
 import { describeInterruption, setInterruptionReport } from "../terminal/interruption.ts";
-import { UsageError } from "../terminal/errors.ts";
+import { ignoreClosedStdout, UsageError } from "../terminal/errors.ts";
 import { printResult, printProgress } from "../terminal/output.ts";
 import { withPartialFile } from "../terminal/partialFile.ts";
 import { parseUnsanitizedJson, escapeControlCharacters } from "../terminal/untrustedText.ts";
@@ -222,7 +222,10 @@ async function runEtcdctlOnMember(
     updateReport();
   };
   const hasTerminal = call.readsInput && process.stdin.isTTY && process.stdout.isTTY;
-  const recordRevision = (revision: number): void => void commandContext.revisions.push(revision);
+  const recordRevision = (revision: number): void => {
+    commandContext.revisions.push(revision);
+    ignoreClosedStdout();
+  };
   const control = {
     ...(call.readsInput ? {} : { input }),
     cancel: cancel.signal,

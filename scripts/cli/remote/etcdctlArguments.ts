@@ -94,6 +94,10 @@ export function parseEtcdctlArguments(typed: readonly string[]): EtcdctlInvocati
     if (at > dashes || !/^-./.test(word)) operands.push(at);
     else if (word === "--") dashes = at;
     else {
+      if (flagWithValuePattern.test(word) && at === words.length - 1) {
+        // The flag would take the next word that this command adds as its value.
+        throw new UsageError(`etcdctl's flag ${word} needs a value`);
+      }
       if (flagWithValuePattern.test(word)) words.splice(at, 2, words.slice(at, at + 2).join("="));
       flags.push(words[at] ?? "");
     }
@@ -114,7 +118,7 @@ export function parseEtcdctlArguments(typed: readonly string[]): EtcdctlInvocati
       `${misplaced} is not an option of etcdctl: put it before etcdctl's arguments`,
     );
   }
-  const wantsHelp = has(/^(-h|--help)$/);
+  const wantsHelp = has(/^(-h|--help)(=true)?$/);
   if (is("snapshot", "restore") && !wantsHelp) {
     throw new UsageError(
       "`snapshot restore` would not restore this cluster: use `etcd-cluster restore` for one of its backups, or `etcd-cluster migrate in` for a snapshot file. For a data directory on this machine, run etcdutl here",

@@ -38,7 +38,7 @@ export function planWriteTrace(
   const isForThisCluster = listValues(/^--endpoints=(.*)/s)
     .flatMap((list) => list.split(","))
     .every((each) => endpoints.includes(each.includes("://") ? each : `https://${each}`));
-  if (!isForThisCluster) return;
+  if (!isForThisCluster || listValues(/^(?:-d|--discovery-srv=)(.*)/s).length > 0) return;
   const lease = verb === "lease revoke" ? operands.slice(2).join(" ") : "";
   // `revokeScript` logs in twice, but a password is typed only once.
   if (verb === "lease revoke" && (asksPassword || !/^[\da-f]+$/i.test(lease))) return;

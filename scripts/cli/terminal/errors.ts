@@ -4,6 +4,13 @@ import { errorMessage } from "../../../components/contract/util/errorMessage.ts"
 import { describeInterruption, hasInterruptionReport } from "./interruption.ts";
 import { escapeControlCharacters } from "./untrustedText.ts";
 
+let isClosedStdoutIgnored = false;
+
+/** For a command whose work is done, but which has yet to record that. */
+export function ignoreClosedStdout(): void {
+  isClosedStdoutIgnored = true;
+}
+
 /** Exits with 0, as for `logs | head`, unless that leaves the command's work undone. */
 function exitForClosedStdout(): never {
   if (!hasInterruptionReport()) process.exit(0);
@@ -22,7 +29,7 @@ export async function runCliMain(
   onStdoutClosed: () => void = exitForClosedStdout,
 ): Promise<void> {
   process.stdout.on("error", (error: NodeJS.ErrnoException) => {
-    if (error.code === "EPIPE") onStdoutClosed();
+    if (error.code === "EPIPE" && !isClosedStdoutIgnored) onStdoutClosed();
   });
   try {
     process.exitCode = await script();

@@ -146,7 +146,7 @@ export const examples: Readonly<Record<SettingPath, Example>> = {
   certificateAuthorities: { first: "1+2", second: "2+1", third: "2" },
   rootAuthorities: { restarts: "1+2" },
   revokedClientKeys: { second: { app: 1 } },
-  clientCertificates: { first: { app: {} }, second: {} },
+  clientCertificates: { first: { app: {} }, second: { app: {}, batch: {} } },
   "accessControl.enabled": { second: true, third: false },
   "accessControl.users": { first: { app: [{ prefix: "/app/", access: "readwrite" }] } },
   "recovery.mode": { first: "manual", second: "automatic" },

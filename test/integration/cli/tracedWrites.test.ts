@@ -151,3 +151,18 @@ test("without the events, history still lists the changes, and says why it names
   assert.match(stdout, /\n\d+ +\S+ +operator \(person unknown\) +put +\/w\/b$/);
   assert.match(stderr, /^people may be missing or wrong: .*SlowDown/m);
 });
+
+test("a write is recorded although the reader of its output has gone", async () => {
+  const revision = await cluster.put("/piped/k", "1");
+  const preload = `process.stdout._write = (_chunk, _encoding, done) =>
+  done(Object.assign(new Error("broken pipe"), { code: "EPIPE" }));`;
+  const { exitCode, stderr } = await cluster.run(["etcdctl", "del", "/piped/k"], preload);
+  assert.equal(exitCode, 0, stderr);
+  const { outcome, revisions } = readLastEvent();
+  assert.deepEqual([outcome, revisions], ["done", [revision + 1]]);
+});
+
+test("a last flag without its value is refused, as by etcdctl", async () => {
+  const { stderr } = await runOn("ada", "etcdctl del /w/b --password", undefined, 2);
+  assert.match(stderr, /etcdctl's flag --password needs a value/);
+});

@@ -76,6 +76,13 @@ test.each([
   expect(check([await issue("shop", { subject })], { issued })).toHaveLength(problems);
 });
 
+test("the refusal says that the line also revokes a gateway certificate in use", async () => {
+  const listRows = async (issued: ClientsOfRun["issued"]) =>
+    check([await issue("shop")], { issued })[0]?.table?.filter((row) => row.includes("gateway"));
+  expect(await listRows([forGateway])).toHaveLength(1);
+  expect(await listRows([])).toEqual([]);
+});
+
 test.each([
   ["etcd client CA", "2+1", "1", 1],
   ["etcd client CA", "2", "1", 0],
