@@ -72,10 +72,7 @@ test("turning it off deletes the marker role, which clients could read afterward
 
 test("without their keys, logins get their user's permissions, or go with it", () => {
   const logins = ["app~1", "gone~2"].map((name) => [name, [managedRoleName(name)]] as const);
-  const facts = buildState(true, { ...Object.fromEntries(logins), "app~mine": [] } as Record<
-    string,
-    string[]
-  >);
+  const facts = buildState(true, { ...Object.fromEntries(logins), "app~mine": [] });
   const users = [{ name: "app", permissions: [{ prefix: "a", access: "read" as const }] }];
   const planLogins = (passwordKeys: string[]) =>
     planAuthSync(facts, { enabled: true, users, passwordKeys }, { ...context, logins: undefined })
