@@ -34,6 +34,13 @@ export const firstStartIntentSchema = z.strictObject({
 
 export type FirstStartIntent = z.infer<typeof firstStartIntentSchema>;
 
+/**
+ * Why a member does not know that its etcd enforces access control. `newData`: the data is new,
+ * restored or another member's. `wasOff`: access control may have been off since the data last had
+ * the marker role, so it counts only with that role.
+ */
+export type UnenforcedReason = "newData" | "wasOff";
+
 /** Data that was set aside on the same volume. */
 export interface SetAsideDataDir {
   /** The folder's name, in the root of the volume. */

@@ -5,7 +5,7 @@
 
 import { rm } from "node:fs/promises";
 
-import type { UnenforcedReason } from "../../decisions/upkeep/accessReset.ts";
+import type { UnenforcedReason } from "../../cluster/volumeMarker.ts";
 import { readFileIfExists, writeFileDurably } from "../os/files.ts";
 import { paths } from "../os/paths.ts";
 

@@ -9,19 +9,13 @@ import {
   etcdRootUser,
   type AccessControlConfig,
 } from "../../../../components/contract/access/accessControl.ts";
+import type { UnenforcedReason } from "../../cluster/volumeMarker.ts";
 import {
   managedRoleName,
   planAuthActions,
   type AuthAction,
   type EtcdAuthState,
 } from "./accessControl.ts";
-
-/**
- * Why a member does not know that its etcd enforces access control. `newData`: the data is new,
- * restored or another member's. `wasOff`: access control may have been off since the data last had
- * the marker role, so it counts only with that role.
- */
-export type UnenforcedReason = "newData" | "wasOff";
 
 /** A user's login for the JSON gateway, which is an etcd user of its own. */
 export type GatewayLogin = AccessControlConfig["users"][number] & { readonly password: string };
