@@ -45,6 +45,9 @@ function after(facts: EtcdAuthState, actions: readonly AuthAction[]): EtcdAuthSt
         known(users, action.user);
         users.delete(action.user);
         break;
+      case "resetPassword":
+        known(users, action.user);
+        break;
       case "addRole":
         if (roles.has(action.role)) throw new Error(`${action.role} is there`);
         roles.set(action.role, []);
