@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { connect } from "node:net";
 import { join } from "node:path";
 import { after, it, type TestContext } from "node:test";
@@ -113,6 +113,8 @@ const steps: [name: string, staysOpen: boolean, change: () => unknown][] = [
 
 revoke("01", "02");
 await permit("/a/b/");
+// The first step is an upgrade, and an older agent leaves no marker when it turns access control on.
+rmSync(at("var/lib/etcd/upkeep/unenforced"));
 
 for (const [name, staysOpen, change] of steps) {
   it(`${name}: a client's connection ${staysOpen ? "stays" : "ends"}, and a member's stays`, async (context) => {
