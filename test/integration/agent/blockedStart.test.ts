@@ -90,7 +90,7 @@ for (const [auth, metadata, reason] of [
     for (const kind of ["attest", "propose", "restore"])
       assert.equal((await machine.round()).kind, kind);
     assert.equal(wasBlockedAtStart(), true);
-    assert.equal(readFileSync(machine.agent.paths.unenforced, "utf8"), reason);
+    assert.equal(readFileSync(machine.agent.paths.unenforced, "utf8"), JSON.stringify(reason));
 
     reboot(machine);
     assert.equal((await machine.round()).kind, "start");

@@ -93,7 +93,7 @@ describe("etcd starts", { concurrency: 3 }, () => {
     first.publish({}, { enabled: true, users: [] });
     await start(first);
     const second = first.reboot();
-    second.write("var/lib/etcd/upkeep/unenforced", "newData");
+    second.write("var/lib/etcd/upkeep/unenforced.json", JSON.stringify("newData"));
     second.cloud.chooseFault = () => 503;
     await start(second);
     assert.ok(existsSync(`${second.root}/run/etcd-cluster/clients-blocked`));

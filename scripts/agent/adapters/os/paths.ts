@@ -189,7 +189,7 @@ export const paths = {
   /** When this member's drills last proved a backup, and last failed. */
   drillTimes: `${agentRootFolder}${dataVolumeMountPoint}/upkeep/drills.json`,
   /** Exists while the data is not known to enforce access control, and contains the reason. */
-  unenforced: `${agentRootFolder}${dataVolumeMountPoint}/upkeep/unenforced`,
+  unenforced: `${agentRootFolder}${dataVolumeMountPoint}/upkeep/unenforced.json`,
   /** Held while a backup is taken. */
   backupLock: `${agentRootFolder}${backupLockPath}`,
   /** Held while the log archive is replayed for an operator. */

@@ -12,12 +12,12 @@ import { paths } from "../os/paths.ts";
 export async function readUnenforcedMarker(): Promise<UnenforcedReason | undefined> {
   const text = await readFileIfExists(paths.unenforced);
   if (text === undefined) return undefined;
-  return text === "wasOff" ? "wasOff" : "newData";
+  return text === JSON.stringify("wasOff") ? "wasOff" : "newData";
 }
 
 /** The volume must be mounted. */
 export async function writeUnenforcedMarker(reason: UnenforcedReason): Promise<void> {
-  await writeFileDurably(paths.unenforced, reason);
+  await writeFileDurably(paths.unenforced, JSON.stringify(reason));
 }
 
 export async function removeUnenforcedMarker(): Promise<void> {

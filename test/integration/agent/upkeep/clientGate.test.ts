@@ -52,7 +52,7 @@ after(async () => {
 });
 
 const at = (member: string, path: string) => join(cluster.root(member), path);
-const markerOf = (member: string) => at(member, "var/lib/etcd/upkeep/unenforced");
+const markerOf = (member: string) => at(member, "var/lib/etcd/upkeep/unenforced.json");
 const isBlocked = (member: string) => existsSync(at(member, "run/etcd-cluster/clients-blocked"));
 const listRules = () => execFileSync("ip", ["rule"], { encoding: "utf8" });
 const usualRules = listRules();
@@ -150,7 +150,7 @@ it("when verify ends, a changed permission is in force, and an administrator's u
 });
 
 it("a member that missed the turning on deletes no user as the leader", async () => {
-  writeFileSync(markerOf(leader), "wasOff");
+  writeFileSync(markerOf(leader), JSON.stringify("wasOff"));
   await verifyAll();
   assert.ok((await listUsers()).includes("lea"));
   assert.equal(existsSync(markerOf(leader)), false);
@@ -242,7 +242,7 @@ it("restored data with access control keeps its users, but clients wait for toda
   await cluster.etcdctl(leader, "role", "delete", /^.*~.*$/m.exec(roles)?.[0] ?? "");
   for (const { name } of cluster.members) {
     mkdirSync(at(name, "var/lib/etcd/upkeep"), { recursive: true });
-    writeFileSync(markerOf(name), "newData");
+    writeFileSync(markerOf(name), JSON.stringify("newData"));
   }
   assert.match((await verify(follower, 5)).stderr, /has yet to make a change \(revoke /);
   assert.equal(await callFromOutside(follower, "get", "/secret"), "no answer");

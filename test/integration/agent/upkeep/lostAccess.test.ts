@@ -114,7 +114,7 @@ const steps: [name: string, staysOpen: boolean, change: () => unknown][] = [
 revoke("01", "02");
 await permit("/a/b/");
 // The first step is an upgrade, and an older agent leaves no marker when it turns access control on.
-rmSync(at("var/lib/etcd/upkeep/unenforced"));
+rmSync(at("var/lib/etcd/upkeep/unenforced.json"));
 
 for (const [name, staysOpen, change] of steps) {
   it(`${name}: a client's connection ${staysOpen ? "stays" : "ends"}, and a member's stays`, async (context) => {
