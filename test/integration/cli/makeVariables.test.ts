@@ -120,7 +120,10 @@ describe("ARGS", needs("make", "python3"), () => {
       // The typed words follow the default flags, of which the agent's key is the last.
       const received = stdout.split("\0").slice(0, -1);
       const start = received.indexOf("--key=/etc/etcd/pki/agent.key") + 1;
-      assert.deepEqual(received.slice(start), words, stderr);
+      // A write gets one more flag, by which the command learns its revision.
+      const flagAt = words.includes("--") ? words.indexOf("--") : words.length;
+      const expected = words.toSpliced(flagAt, 0, "--write-out=json");
+      assert.deepEqual(received.slice(start), expected, stderr);
     });
   }
 
