@@ -102,7 +102,7 @@ describe("ARGS", needs("make", "python3"), () => {
   program("sudo", 'shift\nexec "$@"');
   writeFileSync(
     join(scratch, "sitecustomize.py"),
-    'import os\nrun = os.execvp\nos.execvp = lambda _, words: run("printf", ["printf", "%s\\\\0", *words[1:]])\n',
+    'import os\nrun = os.execvp\nos.execvp = lambda file, words: run(file, words) if file == "python3" else run("printf", ["printf", "%s\\\\0", *words[1:]])\n',
   );
   const machine = { PROGRAM: scratch, PYTHONPATH: scratch };
 
