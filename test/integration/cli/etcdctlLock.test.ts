@@ -68,8 +68,14 @@ const findEtcdctl = (name: string): string | undefined =>
 function terminateSession(name: string): void {
   const etcdctl = findEtcdctl(name) as string;
   const isChild = (pid: string) => readProcessFile(pid, "status").includes(`\nPPid:\t${etcdctl}\n`);
-  for (const pid of [etcdctl, ...readdirSync("/proc").filter(isChild)].reverse())
-    process.kill(Number(pid), "SIGTERM");
+  for (const pid of [etcdctl, ...readdirSync("/proc").filter(isChild)].reverse()) {
+    try {
+      process.kill(Number(pid), "SIGTERM");
+    } catch (error) {
+      // A process may have ended since it was listed.
+      if ((error as NodeJS.ErrnoException).code !== "ESRCH") throw error;
+    }
+  }
 }
 
 const ended = "./job and its children were ended, because";
