@@ -390,6 +390,7 @@ function buildDesiredState(
         backup: {
           everyMinutes: options.backup.everyMinutes,
           keepLast: options.backup.keepLast,
+          keepDays: options.backup.keepDays,
           drillEveryHours: options.backup.drillEveryHours,
           ...(options.backup.journalSeconds === 0
             ? {}
