@@ -12,6 +12,7 @@ import { ClusterMembers, type ClusterMembersOptions } from "../resources/members
 import { buildExtraTags } from "../resources/tags.ts";
 import { defaultSshUser, type JumpHost } from "../resources/jumpHost.ts";
 import { readMachineScript } from "../artifacts/machineFiles.ts";
+import { listExpiringMembers } from "../plan/changes/removedMembers.ts";
 import { getInstanceArchitecture } from "../plan/machine/artifacts.ts";
 import type { ClusterContext } from "./context.ts";
 import type { ClusterInfrastructure } from "./foundation.ts";
@@ -130,6 +131,11 @@ export function createMachines(
     memberOptions,
   );
   bucket.enableVersioningAfter(nodes.documents);
+  bucket.expireObjectsOf(
+    pulumi
+      .unsecret(transition.allowed)
+      .apply(({ removals }) => listExpiringMembers(removals, options.backup.keepDays, Date.now())),
+  );
   return { operator, keyName, bastion, jumpHost, nodes };
 }
 

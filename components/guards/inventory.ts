@@ -5,7 +5,7 @@ import { z } from "zod";
 
 import * as aws from "../engine/aws.ts";
 import { errorMessage } from "../contract/util/errorMessage.ts";
-import { allMemberNames, bucketKeys } from "../contract/names/storage.ts";
+import { allMemberNames, bucketKeys, replicatedKeyPrefixes } from "../contract/names/storage.ts";
 import { ownerTagKeys } from "../contract/names/tags.ts";
 import type { CpuArchitecture } from "../plan/machine/artifacts.ts";
 import {
@@ -180,6 +180,18 @@ export class AwsInventory {
       this.invokeOptions,
     );
     return keys.includes(bucketKeys.record);
+  }
+
+  /** The members that have backups or log in the bucket; all of them if it cannot be listed. */
+  async listMembersWithData(bucket: string): Promise<readonly string[]> {
+    const listings = [replicatedKeyPrefixes.backups, replicatedKeyPrefixes.journal].map((prefix) =>
+      aws.s3.getObjects({ bucket, prefix, delimiter: "/" }, this.invokeOptions),
+    );
+    const folders = await Promise.all(listings).then(
+      (all) => all.flatMap(({ commonPrefixes }) => commonPrefixes),
+      () => allMemberNames.map(bucketKeys.backups),
+    );
+    return allMemberNames.filter((name) => folders.some((each) => each.endsWith(`/${name}/`)));
   }
 
   /** An object's text; undefined if it does not exist. Rejects if it cannot be read. */

@@ -22,6 +22,7 @@ import { withholdUntil } from "../engine/order.ts";
 import { abortOnProblems } from "../engine/refusal.ts";
 import { concludeRun, type Registration } from "../engine/runOutcome.ts";
 import { abortOnChangedPulumi, isMocked } from "../engine/runtime.ts";
+import { completeMemberRemovals } from "../plan/changes/removedMembers.ts";
 import {
   checkRecordsPresent,
   deriveRecordedState,
@@ -155,11 +156,12 @@ export class ClusterRunRecords {
     void this.completed.saveForNextRun(
       pulumi
         .all([allowed, nodes.members, ids, isWhole, nodes.health])
-        .apply(([{ shape, run, description }, members, resourceIds, isDone]) =>
-          isDone
-            ? { ...shape, run, members, anyProcessor: true, ...description, resourceIds }
-            : undefined,
-        ),
+        .apply(([{ shape, run, description, removals }, members, resourceIds, isDone]) => {
+          const removed = { run, members: completeMemberRemovals(removals, run, Date.now()) };
+          return isDone
+            ? { ...shape, run, members, anyProcessor: true, ...description, resourceIds, removed }
+            : undefined;
+        }),
     );
   }
 

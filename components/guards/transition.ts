@@ -43,7 +43,9 @@ import {
 } from "../plan/changes/operatorGrants.ts";
 import type { OperatorOptions } from "../contract/access/operatorOptions.ts";
 import type { RecordedClusterState, RunDescription } from "../plan/changes/runRecords.ts";
+import { planMemberRemovals, type MemberRemovals } from "../plan/changes/removedMembers.ts";
 import { appendKeys, checkUnfinishedKeys } from "../plan/changes/unfinishedKeys.ts";
+import { findMemberRemovals } from "./leavingMembers.ts";
 import { approveMemberVolumes, noApprovedVolumes, type ApprovedVolumes } from "./memberVolumes.ts";
 import { checkHostedZoneTagLimit } from "../plan/settings/zoneTags.ts";
 import { checkProviderRegion } from "./providerRegion.ts";
@@ -66,6 +68,7 @@ export interface ApprovedDeployment extends ApprovedVolumes {
   lastCompletedMemberNames: string[];
   /** Members that existed before this run, including those from an interrupted run. */
   previousMembers: MemberSummary[];
+  removals: MemberRemovals;
   /** Sequence number of this `pulumi up`, starting at 1. */
   run: number;
   /** Changes only after an interrupted run, so that the remote commands it triggers run again. */
@@ -197,6 +200,7 @@ export class ChangeGuard {
           return {
             ...allowed,
             places: planZonePlacement(found, settings),
+            removals: planMemberRemovals(found.removedMembers ?? {}, [], shape.size),
             accountId: "",
             ...noApprovedVolumes,
           };
@@ -231,7 +235,14 @@ export class ChangeGuard {
         const warnings = listEtcdVersionWarnings(shape, preflight.hasAccessControl);
         await this.announceRun(await first, warnings);
         const previousMembers = [...existing.members];
-        return { ...allowed, ...volumes, previousMembers, places, accountId };
+        const bucket = buildPhysicalNames(settings.clusterName, settings.region).bucket(accountId);
+        const removals = await findMemberRemovals(
+          this.aws,
+          bucket,
+          { ...found, ...existing },
+          shape.size,
+        );
+        return { ...allowed, ...volumes, previousMembers, removals, places, accountId };
       }),
     );
   }

@@ -23,8 +23,14 @@ const eventRetentionDays = 90;
 
 const logRetentionDays = 14;
 
-/** `keepDays` is the age at which a backup expires once its member has tagged it for expiry. */
-export function buildBucketLifecycleRules(keepDays: number) {
+/**
+ * @param keepDays the age at which a backup expires once its member has tagged it for expiry
+ * @param removedMembers former members, whose objects expire by age because no one may tag them
+ */
+export function buildBucketLifecycleRules(
+  keepDays: number,
+  removedMembers: readonly string[] = [],
+) {
   return [
     {
       id: "superseded-backups",
@@ -70,7 +76,18 @@ export function buildBucketLifecycleRules(keepDays: number) {
       id: "unfinished-sources",
       status: "Enabled",
       filter: { prefix: "control/sources/" },
+      expiration: { expiredObjectDeleteMarker: true },
       abortIncompleteMultipartUpload: { daysAfterInitiation: 1 },
+    },
+    {
+      id: "marked-sources",
+      status: "Enabled",
+      // Never by age alone: until its first backup, a generation has no other base.
+      filter: {
+        and: { prefix: "control/sources/", tags: { [backupExpiryTag.key]: backupExpiryTag.value } },
+      },
+      expiration: { days: keepDays },
+      noncurrentVersionExpiration: { noncurrentDays: expiredBackupVersionDays },
     },
     {
       id: "superseded-journal",
@@ -115,15 +132,31 @@ export function buildBucketLifecycleRules(keepDays: number) {
       expiration: { days: keepDays },
       noncurrentVersionExpiration: { noncurrentDays: thinnedBackupVersionDays },
     })),
+    ...removedMembers.flatMap((member) => [
+      {
+        id: `removed-backups-${member}`,
+        status: "Enabled",
+        filter: { prefix: bucketKeys.backups(member) },
+        expiration: { days: keepDays },
+        noncurrentVersionExpiration: { noncurrentDays: expiredBackupVersionDays },
+      },
+      {
+        id: `removed-journal-${member}`,
+        status: "Enabled",
+        filter: { prefix: bucketKeys.journal(member) },
+        expiration: { days: keepDays },
+        noncurrentVersionExpiration: { noncurrentDays: thinnedBackupVersionDays },
+      },
+    ]),
   ];
 }
 
 /**
  * The replica bucket needs its own rules, because S3 replicates tags but not deletions. It holds no
- * reports, events, logs or members' uploads.
+ * reports, events or logs.
  */
-export function buildReplicaLifecycleRules(keepDays: number) {
-  return buildBucketLifecycleRules(keepDays).filter(
-    ({ id }) => !/^(superseded-reports|unfinished-sources|old-events|old-logs)$/.test(id),
+export function buildReplicaLifecycleRules(keepDays: number, removedMembers?: readonly string[]) {
+  return buildBucketLifecycleRules(keepDays, removedMembers).filter(
+    ({ id }) => !/^(superseded-reports|old-events|old-logs)$/.test(id),
   );
 }

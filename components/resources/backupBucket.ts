@@ -56,7 +56,11 @@ export class BucketResources {
   /** The versioning resource. Machines must not write to the bucket before it exists. */
   readonly versioning: pulumi.Resource;
 
+  /** The former members whose objects expire by age; none until a node group says otherwise. */
+  readonly removedMembers: pulumi.Output<string[]>;
+
   private readonly parent: pulumi.Resource;
+  private expiringMembers: pulumi.Input<string[]> = [];
   private readonly stored: pulumi.Resource[] = [];
   private uploads: pulumi.Resource[] = [];
   private readonly store: (
@@ -70,11 +74,14 @@ export class BucketResources {
     // Wait one event loop turn, in which the program may still add members and certificates,
     // whose objects must precede versioning.
     const beforeVersioning = waitForResources(setImmediate().then(() => [...this.stored]));
+    this.removedMembers = pulumi.output(setImmediate().then(() => this.expiringMembers));
     const rules = {
       // The viewer's policy may decrypt some objects only.
       bucketKeyEnabled: false,
       policy: (arn: string) => buildBackupBucketPolicy(arn, args.owner),
-      lifecycleRules: buildBucketLifecycleRules(args.keepDays),
+      lifecycleRules: this.removedMembers.apply((members) =>
+        buildBucketLifecycleRules(args.keepDays, members),
+      ),
     };
     const bucket = createPrivateBucket(name, { ...args, ...rules, beforeVersioning }, parent);
     this.bucketName = bucket.bucketName;
@@ -95,6 +102,11 @@ export class BucketResources {
    */
   enableVersioningAfter(objects: readonly pulumi.Resource[]): void {
     this.stored.push(...objects);
+  }
+
+  /** Lets the backups and the log of these former members expire by age. */
+  expireObjectsOf(members: pulumi.Input<string[]>): void {
+    this.expiringMembers = members;
   }
 
   /** Uploads etcd, Node and the agent. No machine can boot before these uploads finish. */

@@ -41,7 +41,7 @@ export interface BackupBucketReplicaArgs {
 function createRegionalCopy(
   name: string,
   secondRegion: string,
-  { options, partition, accountId, tags }: BackupBucketReplicaArgs,
+  { options, original, partition, accountId, tags }: BackupBucketReplicaArgs,
   parent: pulumi.Resource,
 ): PrivateBucket & { readonly destination: pulumi.Output<ReplicationDestination> } {
   const { clusterName, region, deletionProtection } = options;
@@ -71,7 +71,9 @@ function createRegionalCopy(
       keyArn: copyKeyArn,
       bucketKeyEnabled: true,
       policy: buildReplicaBucketPolicy,
-      lifecycleRules: buildReplicaLifecycleRules(options.backup.keepDays),
+      lifecycleRules: original.removedMembers.apply((members) =>
+        buildReplicaLifecycleRules(options.backup.keepDays, members),
+      ),
       deletionProtection,
       tags,
     },

@@ -20,6 +20,7 @@ import { updateBastionLogins, updateMemberLogins } from "./logins.ts";
 import { MemberIdentity, type SharedMemberArgs } from "./memberIdentity.ts";
 import { MemberMachine, type SharedMachineArgs } from "./memberMachine.ts";
 import type { NetworkResources } from "./network.ts";
+import { backUpAfterRemoval } from "./removalBackup.ts";
 import { waitForResources, waitForSuccess } from "../engine/order.ts";
 import { buildPhysicalNames } from "../contract/names/names.ts";
 import { requireResizeBeforeDeletion } from "../guards/leavingMembers.ts";
@@ -55,7 +56,8 @@ export interface ClusterMembersOptions {
  * machine that is there afterwards; `bootstrap` waits until the next member may change;
  * 5. `resize` adds and removes members. It runs on m1, which is never removed, after m1's
  *    `bootstrap` and before the next member's turn;
- * 6. `verify`, for all members at once.
+ * 6. `verify`, for all members at once;
+ * 7. `shrunk` takes a backup on m1 after members have left.
  *
  * `logins` runs on the bastion after `reach`, and on each member after its `bootstrap`.
  *
@@ -188,6 +190,11 @@ export class ClusterMembers {
       run: this.createVerifyCommand(identity, configs, args.ssh, this.inService),
     }));
     this.verified = verified.map(({ run }) => run);
+    const [m1] = this.identities;
+    if (m1 !== undefined) {
+      const connection = buildMemberConnection(m1, args.ssh);
+      backUpAfterRemoval(name, { allowed, connection, earlier: this.verified }, this.parent);
+    }
     this.health = pulumi.all(
       verified.map(({ member, run }) =>
         run.stdout.apply((stdout) => parseMemberHealth(member, stdout)),

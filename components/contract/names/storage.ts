@@ -33,10 +33,7 @@ export const bucketKeys = {
   attestation: (epoch: number, member: string) => `control/attestations/${epoch}/${member}.json`,
   /** Marker of when a member first served from a volume. */
   firstUse: (member: string, volumeId: string) => `control/volumes/${member}/${volumeId}`,
-  /**
-   * The snapshot that a generation starts from, named by its hash, or by 64 random digits if other
-   * content has taken that name.
-   */
+  /** The snapshot that a generation starts from, named by 64 random digits; formerly by its hash. */
   source: (digits: string) => `control/sources/${digits}`,
   /** Prefix of the event log of one member, or of CLI commands. */
   events: (writer: string) => `events/${writer}/`,
@@ -69,6 +66,8 @@ export const bucketKeys = {
   journal: (member: string) => `journal/${member}/`,
   /** Prefix of the long-term segments in a member's log archive. */
   lastingArchive: (member: string) => `journal/${member}/g`,
+  /** Prefix of the empty objects that say how far a member has tagged its log for expiry. */
+  markedArchive: (member: string) => `journal/${member}/marked/`,
   /** Prefix of a member's reports of which leader it follows. */
   leaderReports: (member: string) => `journal/${member}/leaders/`,
   /** Prefix of the one-second segments in a member's log archive, which expire by age. */
@@ -100,7 +99,7 @@ export const allMemberNames: readonly string[] = ["m1", "m2", "m3", "m4", "m5", 
  */
 export const followWantedPointer = "wanted";
 
-/** The tag that a member sets on its old backups so that the lifecycle rule expires them. */
+/** The tag that a member sets on old backups and sources, so that a lifecycle rule expires them. */
 export const backupExpiryTag = { key: "etcd-cluster:expire", value: "yes" } as const;
 
 /**

@@ -91,6 +91,11 @@ export const keySettingsSchema = z.object({
   sshKeyGeneration: z.number().default(1),
 });
 
+/** For each removed member, the run that ended with a checked backup after it had left, and when. */
+const removedMembersSchema = z.record(z.string(), z.object({ run: z.number(), at: z.number() }));
+
+export type RemovedMembers = z.output<typeof removedMembersSchema>;
+
 /** `Transition`: the last run that applied everything and verified every member. */
 export const completedRunSchema = z.object({
   ...previousRunSettingsSchema.shape,
@@ -105,6 +110,8 @@ export const completedRunSchema = z.object({
   secretSettings: z.array(z.string()).optional(),
   /** The ids of keys, access rules, machines, the VPC and the bucket. */
   resourceIds: z.record(z.string(), z.string()).optional(),
+  /** `run` is the record's own, unless an older release has kept this field without updating it. */
+  removed: z.object({ run: z.number(), members: removedMembersSchema }).optional(),
 });
 
 /** The highest generation that was given, and taken away, by `<role> <SHA-256 of the SSH key>`. */

@@ -11,6 +11,7 @@ import {
   previousMemberOutputsSchema,
   previousNetworkOutputsSchema,
   previousRunSettingsSchema,
+  type RemovedMembers,
   runRecordVersion,
 } from "../../contract/stored/runRecords.ts";
 import { keepCompletedAddresses } from "./memberAddresses.ts";
@@ -62,6 +63,8 @@ export interface RecordedClusterState extends ExistingCluster {
   readonly resourceIds: Readonly<Record<string, string>> | undefined;
   /** Whether a completed run has stored the ledger of client certificates. */
   readonly hasLedger: boolean;
+  /** Undefined if the last completed run did not record them, as up to 0.5.0. */
+  readonly removedMembers: RemovedMembers | undefined;
   readonly completedRun: number | undefined;
   /** Sequence number of the last run that started; 0 before the first. */
   readonly run: number;
@@ -130,6 +133,7 @@ export function deriveRecordedState(records: StoredRunRecords): RecordedClusterS
     appliedSettings: unfinished === undefined ? completed?.settings : undefined,
     ...describeEarlierRuns(completed, unfinished),
     hasLedger: hasStoredLedger(completed),
+    removedMembers: readRemovedMembers(completed),
     completedRun: completed?.run,
     run,
     attempt: isFinished ? attempt : run + 1,
@@ -163,6 +167,10 @@ function listCompletedMembers({
   // The component also has outputs after a first run that did not complete.
   if (completed === undefined && begun !== undefined) return [];
   return previousMemberOutputsSchema.parse(cluster).members;
+}
+
+function readRemovedMembers(completed: StoredRunRecords["completed"]): RemovedMembers | undefined {
+  return completed?.removed?.run === completed?.run ? completed?.removed?.members : undefined;
 }
 
 function hasStoredLedger(completed: StoredRunRecords["completed"]): boolean {

@@ -106,6 +106,11 @@ export function formatVerifyCommand(timeoutSeconds: number): string {
   return formatAgentShellCommand("verify", { "timeout-seconds": timeoutSeconds });
 }
 
+/** Formats the command that takes a backup, and fails unless the backup has passed its check. */
+export function formatBackupCommand(): string {
+  return formatAgentShellCommand("backup", { reason: "shrunk" });
+}
+
 export function formatMemberLoginsCommand(): string {
   return formatAgentShellCommand("logins", {});
 }

@@ -55,7 +55,10 @@ function buildMemberBucketStatements(scope: MemberPolicyScope): PolicyStatement[
     objectArn(`${bucketKeys.backups(member)}*`),
     objectArn(`${bucketKeys.events(member)}*`),
     objectArn(`${bucketKeys.logs(member)}*`),
-    ...(scope.journal === true ? [objectArn(`${bucketKeys.journal(member)}*`)] : []),
+    // Without the log archive, a member still notes how far it has tagged its old log.
+    objectArn(
+      `${(scope.journal === true ? bucketKeys.journal : bucketKeys.markedArchive)(member)}*`,
+    ),
   ];
   return [
     ...(objectTags.length === 0
@@ -156,14 +159,15 @@ function buildMemberBucketStatements(scope: MemberPolicyScope): PolicyStatement[
       Condition: { Bool: { "s3:ObjectCreationOperation": "false" } },
     },
     {
-      // A member may tag its old backups but not delete them; the bucket's lifecycle rules do that
-      // days later.
+      // A member may tag its old backups and log, and any source, but not delete them; the bucket's
+      // lifecycle rules do that days later.
       Sid: "LetOwnOldBackupsExpire",
       Effect: "Allow",
       Action: "s3:PutObjectTagging",
       Resource: [
         objectArn(`${bucketKeys.backups(member)}*`),
-        ...(scope.journal === true ? [objectArn(`${bucketKeys.lastingArchive(member)}*`)] : []),
+        objectArn(`${bucketKeys.lastingArchive(member)}*`),
+        objectArn(bucketKeys.source("*")),
       ],
       Condition: {
         StringEquals: {

@@ -230,7 +230,7 @@ export async function tagArchiveForExpiry(
   member: string,
   proven: LogPosition,
 ): Promise<boolean> {
-  const marked = `${bucketKeys.journal(member)}marked/`;
+  const marked = bucketKeys.markedArchive(member);
   const last = (await bucket.list(marked)).objects.at(-1)?.key;
   const after = last === undefined ? "" : bucketKeys.journal(member) + last.slice(marked.length);
   const order = (key: string): number | undefined => {

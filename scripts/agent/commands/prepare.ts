@@ -3,6 +3,8 @@
  * serves.
  */
 
+import { stat } from "node:fs/promises";
+
 import { z } from "zod";
 
 import { NonRetryableError } from "../../../components/contract/util/retry.ts";
@@ -22,6 +24,7 @@ import { paths } from "../adapters/os/paths.ts";
 import { sumArchivedLogBytes } from "../cluster/logArchive.ts";
 import type { LogPosition } from "../cluster/logPosition.ts";
 import { storedSourceSchema, type ClusterRecord } from "../cluster/record.ts";
+import { maxPreparedSourceAgeMs } from "../decisions/backup/copyExpiry.ts";
 import type { RestoreCutoff } from "../decisions/facts.ts";
 import { RecoveryCache } from "../recovery/context.ts";
 import { listRestoreCandidates } from "../recovery/copies.ts";
@@ -109,10 +112,16 @@ export async function savePreparedSource(source: VerifiedSource): Promise<Prepar
 
 /** Reads the source with this hash that `prepare` saved on this machine. */
 export async function readPreparedSource(sha256: string): Promise<VerifiedSource> {
-  const text = (await readFileIfExists(`${paths.prepared}.${sha256}`)) ?? "null";
+  const file = `${paths.prepared}.${sha256}`;
+  const text = (await readFileIfExists(file)) ?? "null";
   const source = verifiedSourceSchema.nullable().parse(JSON.parse(text));
   if (source?.sha256 !== sha256) {
     throw new NonRetryableError(`this machine has not prepared ${sha256}: run the restore again`);
+  }
+  if (Date.now() - (await stat(file)).mtimeMs > maxPreparedSourceAgeMs) {
+    throw new NonRetryableError(
+      `the data was prepared over ${maxPreparedSourceAgeMs / 3_600_000} hours ago, and may be about to expire: run the restore again`,
+    );
   }
   return source;
 }

@@ -4,6 +4,7 @@
  */
 
 import { NonRetryableError } from "../../../components/contract/util/retry.ts";
+import { bucketKeys } from "../../../components/contract/names/storage.ts";
 import { attachArchivedLog } from "../archive/list.ts";
 import { listBackupFacts } from "../backup/store.ts";
 import type { RollCallAttestation } from "../cluster/memberReports.ts";
@@ -36,7 +37,11 @@ export async function listRestoreCandidates(
   const known = await listBackupFacts(bucket, record.generation);
   const backups = await attachArchivedLog(bucket, known, processState.unreadable, record);
   const unreadable = [...processState.unreadable];
-  const candidates = rankRestoreCandidates(record, { attestations, backups, unreadable });
+  // The record keeps naming a source that has expired.
+  const sources = (await bucket.list(bucketKeys.source(""))).objects.map(({ key }) => key);
+  const candidates = rankRestoreCandidates(record, { attestations, backups, unreadable }).filter(
+    ({ source }) => source.kind !== "named" || sources.includes(source.key),
+  );
   const named = copy === undefined ? candidates[0] : candidates.find(({ name }) => name === copy);
   if (copy !== undefined && named === undefined)
     throw new NonRetryableError(`there is no copy ${copy}`);

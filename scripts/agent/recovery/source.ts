@@ -1,10 +1,9 @@
 /** Makes a generation's source snapshot: uploads it, reads it back and test-restores it. */
 
 import { randomBytes } from "node:crypto";
-import { rm, stat } from "node:fs/promises";
+import { rm } from "node:fs/promises";
 import { join } from "node:path";
 
-import { isCuredByNewVersion } from "../../../components/contract/util/unreadableObject.ts";
 import { describeReplayMismatch } from "../../../components/contract/api/replayMismatch.ts";
 import { bucketKeys } from "../../../components/contract/names/storage.ts";
 import { retryWhileThrottled } from "../adapters/aws/throttling.ts";
@@ -158,7 +157,8 @@ export async function uploadAndVerifySource(
     throw new ReplayMismatchError(describeReplayMismatch(mismatch));
   }
   const revision = Number(await readLastKeyRevision(file));
-  const target = context.planRestore?.({ key: buildSourceKey(sha256), sha256, rank, revision });
+  // The restore does not depend on the key, which the upload has yet to choose.
+  const target = context.planRestore?.({ key: "", sha256, rank, revision });
   const restored = join(folder, "tried");
   const tried = checkDownloadedFile(file, sha256, () =>
     testRestoreSnapshot(file, restored, target),
@@ -179,48 +179,29 @@ export async function uploadAndVerifySource(
 }
 
 /**
- * Uploads a source under its hash, so that a retry finds the first attempt's object. Any member may
- * create keys under this prefix, but none may overwrite one. If another member has put other
- * content there, an unpredictable random key is used. Returns the key once it is read back.
+ * Uploads a source and reads it back. Returns its key, which is random: under a known name there
+ * could be another member's forgery, or an earlier source that is about to expire.
  */
 export async function uploadSource(
-  { machine }: Pick<ActionContext, "machine">,
+  { machine: { bucket } }: Pick<ActionContext, "machine">,
   file: string,
   sha256: string,
   metadata: AccessMetadata = {},
 ): Promise<string> {
-  const { bucket } = machine;
-  const key = buildSourceKey(sha256);
-  const upload = (to: string) =>
-    withFailpoints("propose:upload", () =>
-      runRecoveryStep("uploading the data", (onProgress) =>
-        bucket.upload(to, file, { sha256, metadata, onProgress }),
-      ),
-    );
-  // Retry while S3 throttles, because a failure here would repeat the whole replay and upload.
-  const isStoredAt = (at: string): Promise<boolean> =>
-    withFailpoints("propose:verify", () =>
-      runRecoveryStep("reading the data back", (onProgress) =>
-        retryWhileThrottled(
-          // Compare sizes before hashing, because another member could have stored a huge object.
-          async () =>
-            (await bucket.head(at)).bytes === (await stat(file)).size &&
-            (await bucket.hashOf(at, onProgress)) === sha256,
-        ),
-      ),
-    );
-  const isNew = (await upload(key)) === "done";
-  const isUsable = await isStoredAt(key).catch((error: unknown) => {
-    // An earlier restore of the same data may have left an object that is archived by now.
-    if (isNew || !isCuredByNewVersion(error)) throw error;
-    return false;
-  });
-  if (isUsable) return key;
-  const other = buildSourceKey(randomBytes(32).toString("hex"));
-  logLine(`${key} already holds other or unreadable data; the source is stored as ${other}`);
-  await upload(other);
-  if (await isStoredAt(other)) return other;
-  throw new Error(`${other} does not read back with the hash ${sha256}`);
+  const key = bucketKeys.source(randomBytes(32).toString("hex"));
+  await withFailpoints("propose:upload", () =>
+    runRecoveryStep("uploading the data", (onProgress) =>
+      bucket.upload(key, file, { sha256, metadata, onProgress }),
+    ),
+  );
+  const stored = await withFailpoints("propose:verify", () =>
+    runRecoveryStep("reading the data back", (onProgress) =>
+      // Retry while S3 throttles, because a failure here would repeat the whole replay and upload.
+      retryWhileThrottled(() => bucket.hashOf(key, onProgress)),
+    ),
+  );
+  if (stored !== sha256) throw new Error(`${key} does not read back with the hash ${sha256}`);
+  return key;
 }
 
 async function verifyUploadedSource(
@@ -258,5 +239,3 @@ async function testRestoreSnapshot(
   await rm(dataDirectory, { recursive: true, force: true });
   await restoreSnapshot({ file, dataDirectory, etcdFolder: paths.etcdFolder, ...target });
 }
-
-const buildSourceKey = (sha256: string): string => bucketKeys.source(sha256);

@@ -1,5 +1,6 @@
-/** Lets this member's backups and archived log expire, up to the backup that it has proven. */
+/** Lets backups, archived log and sources expire, up to the backup that this member has proven. */
 
+import { backupExpiryTag, bucketKeys } from "../../../components/contract/names/storage.ts";
 import { toCanonicalJson } from "../../../components/contract/util/canonicalJson.ts";
 import { writeFileDurably } from "../adapters/os/files.ts";
 import { describeError, logLine } from "../adapters/os/log.ts";
@@ -7,11 +8,13 @@ import { paths } from "../adapters/os/paths.ts";
 import { tagArchiveForExpiry } from "../archive/list.ts";
 import { tagBackupsForExpiry } from "../backup/store.ts";
 import { listUnprovenBackups } from "../backup/unproven.ts";
+import { selectExpirableSources } from "../decisions/backup/copyExpiry.ts";
 import { drillTimesSchema, trackDrillTimes } from "../decisions/backup/proof.ts";
 import {
   confirmedGeneration,
-  findProvenBackup,
   planArchiveExpiry,
+  planSourceExpiry,
+  planThinning,
 } from "../decisions/upkeep/upkeepPlan.ts";
 import type { UpkeepObservation } from "./observe.ts";
 import { readStateFile, type UpkeepState } from "./upkeepState.ts";
@@ -38,10 +41,8 @@ export async function thinOutBackups(
 ): Promise<Pick<UpkeepState, "thinned">> {
   const { newestSeen, thinned } = state;
   const { member, bucket } = view.machine;
-  const proven = findProvenBackup(view, state)?.rank ?? thinned?.proven;
-  const newest = newestSeen[member] ?? "";
-  if (proven === undefined || newest === "") return {};
-  const now = { newest, proven, keepLast: view.config.backup.keepLast };
+  const now = planThinning(view, state, newestSeen[member] ?? "");
+  if (now === undefined) return {};
   if (toCanonicalJson(now) === toCanonicalJson(thinned ?? {})) return {};
   const unproven = new Set((await listUnprovenBackups()).map(({ key }) => key));
   await tagBackupsForExpiry(bucket, member, now, thinned, unproven);
@@ -57,4 +58,19 @@ export async function expireArchivedLog(
   return backup && (await tagArchiveForExpiry(bucket, member, backup.rank))
     ? { journalMarkedUpTo: backup.key }
     : {};
+}
+
+export async function expireSources(
+  view: UpkeepObservation,
+  state: UpkeepState,
+): Promise<Pick<UpkeepState, "sourcesMarkedUpTo">> {
+  const { bucket } = view.machine;
+  const backup = planSourceExpiry(view, state);
+  if (backup === undefined) return {};
+  // Both times come from S3, because the time in a backup's key is from its member's clock.
+  const [proven] = (await bucket.list(backup.key)).objects;
+  if (proven?.key !== backup.key) return {};
+  const { objects } = await bucket.list(bucketKeys.source(""));
+  for (const key of selectExpirableSources(objects, proven)) await bucket.tag(key, backupExpiryTag);
+  return { sourcesMarkedUpTo: backup.key };
 }

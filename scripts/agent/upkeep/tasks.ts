@@ -33,7 +33,7 @@ import { isUpdateLockHeld, withUpdateLock } from "../rollout/updateLock.ts";
 import { syncAuthIfDue, isAuthSyncDue } from "./accessTask.ts";
 import { runDefragAction } from "./defragment.ts";
 import { requireSpaceToDefragment } from "./freeSpace.ts";
-import { expireArchivedLog, thinOutBackups, updateDrillTimes } from "./retention.ts";
+import { expireArchivedLog, expireSources, thinOutBackups, updateDrillTimes } from "./retention.ts";
 import { readUpkeepState, writeUpkeepState, type UpkeepState } from "./upkeepState.ts";
 import { trackBackupCopy, type BackupCopyState } from "./backupCopy.ts";
 import { trackDataLoss } from "./dataLoss.ts";
@@ -134,6 +134,7 @@ class UpkeepRun {
       await this.#part("drill", () => this.#drill(view));
       await this.#part("thinning", async () => {
         this.#remember(await thinOutBackups(view, this.#state));
+        this.#remember(await expireSources(view, this.#state));
       });
       await this.#part("journal", async () => {
         this.#remember(await expireArchivedLog(view, this.#state));

@@ -37,6 +37,8 @@ const upkeepStateSchema = z.object({
   thinned: thinningInputsSchema.optional(),
   /** This member's log is marked for expiry up to this backup. */
   journalMarkedUpTo: z.string().optional(),
+  /** The sources are marked for expiry as far as this backup allows. */
+  sourcesMarkedUpTo: z.string().optional(),
   /** The newest backup of any member. */
   newest: z.object({ key: z.string(), takenAt: epochMsSchema }).optional(),
   /** How far the copy in the second region has come; absent if there is none. */

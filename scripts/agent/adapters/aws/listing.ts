@@ -7,6 +7,8 @@ import type { AwsClients } from "./clients.ts";
 export interface ListedObject {
   readonly key: string;
   readonly bytes: number;
+  /** By S3's clock, in milliseconds since 1970. */
+  readonly storedAt: number;
 }
 
 /** Which keys under a prefix are needed. */
@@ -60,8 +62,9 @@ export async function listObjects(
         ContinuationToken: token,
       }),
     );
-    for (const { Key, Size = 0 } of page.Contents ?? []) {
-      if (Key !== undefined) objects.push({ key: Key.slice(folder.length), bytes: Size });
+    for (const { Key, Size: bytes = 0, LastModified } of page.Contents ?? []) {
+      const storedAt = Number(LastModified);
+      if (Key !== undefined) objects.push({ key: Key.slice(folder.length), bytes, storedAt });
     }
     token = page.NextContinuationToken;
     const last = objects.at(-1);

@@ -14,6 +14,8 @@ export const drillTimesSchema = z.object({
   /** When a drill last proved a backup; before the first proof, when the member began to wait. */
   provenAt: z.int().min(0).max(1e14),
   failedAt: z.int().min(0).optional(),
+  /** When the member first ran 0.6.0 or later. An older agent drops this field. */
+  upgradedAt: z.int().min(0).optional(),
 });
 
 export type DrillTimes = z.infer<typeof drillTimesSchema>;
@@ -82,6 +84,7 @@ export function trackDrillTimes(
   return {
     provenAt: Math.min(provenAt ?? now, now),
     failedAt: failedAt && Math.min(failedAt, now),
+    upgradedAt: before?.upgradedAt ?? now,
   };
 }
 

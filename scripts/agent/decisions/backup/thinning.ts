@@ -22,6 +22,8 @@ export const thinningInputsSchema = z.strictObject({
   proven: logPositionSchema,
   /** This many of the member's newest backups never expire. */
   keepLast: z.int().min(1),
+  /** Whether the last backup of an earlier generation may expire too. */
+  hasGraceEnded: z.boolean().optional(),
 });
 
 export type BackupThinningInputs = z.infer<typeof thinningInputsSchema>;
@@ -35,8 +37,9 @@ export interface ExpirableBackup {
 /**
  * Selects a member's own backups that may expire, oldest first. All of the last day are kept, then
  * the first of each day until the bucket expires it after `keepDays`; the log archive covers the
- * gaps. Ages count back from the newest backup, so expiry stops when backups stop. The newest
- * backup of each generation never expires, nor does one without a proven backup after it.
+ * gaps. Ages count back from the newest backup, so expiry stops when backups stop. The last backup
+ * of a generation is never thinned out, because it is the way back from a restore. No backup
+ * expires without a proven one after it.
  *
  * @param unproven the keys of backups whose check did not finish, which take no other's place
  */
@@ -54,7 +57,7 @@ export function selectExpirableBackups(
 
 function applyRetention(
   own: readonly BackupInfo[],
-  { newest, proven, keepLast }: BackupThinningInputs,
+  { newest, proven, keepLast, hasGraceEnded = false }: BackupThinningInputs,
 ): ExpirableBackup[] {
   const all = own
     .filter(({ key }) => key <= newest)
@@ -64,10 +67,11 @@ function applyRetention(
   return all.slice(0, -keepLast).flatMap(({ key, rank, takenAt }, at) => {
     const day = `${rank.generation}/${Math.floor(takenAt / dayMs)}`;
     const isFirst = days.size < days.add(day).size;
+    const isLast = all[at + 1]?.rank.generation !== rank.generation;
     const stays =
       now - takenAt <= dayMs ||
-      all[at + 1]?.rank.generation !== rank.generation ||
+      (isLast && !hasGraceEnded) ||
       compareLogPositions(rank, proven) >= 0;
-    return stays ? [] : [{ key, tag: isFirst ? backupExpiryTag : thinnedBackupTag }];
+    return stays ? [] : [{ key, tag: isFirst || isLast ? backupExpiryTag : thinnedBackupTag }];
   });
 }

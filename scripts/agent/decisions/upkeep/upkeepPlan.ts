@@ -18,7 +18,9 @@ import {
   type OversizedFiles,
 } from "../space/defragment.ts";
 import { isDrillDue, leaderDrillIntervalHours, type DrillResult } from "../backup/drill.ts";
+import { hasUpgradeGraceEnded } from "../backup/copyExpiry.ts";
 import { findDrillProof, type DrillTimes } from "../backup/proof.ts";
+import type { BackupThinningInputs } from "../backup/thinning.ts";
 import { findWindowStart } from "../rollout/maintenanceWindow.ts";
 
 /** A roster member's status, as this machine sees it. */
@@ -61,7 +63,9 @@ export interface UpkeepHistory {
   readonly logGrowth?: LogGrowth | undefined;
   readonly drilled?: DrillResult | undefined;
   readonly drillTimes?: DrillTimes | undefined;
+  readonly thinned?: BackupThinningInputs | undefined;
   readonly journalMarkedUpTo?: string | undefined;
+  readonly sourcesMarkedUpTo?: string | undefined;
   readonly dataLoss?: { readonly times: readonly number[] } | undefined;
   readonly lead?: { readonly term: string; readonly since: number } | undefined;
   readonly oversized?: OversizedFiles | undefined;
@@ -193,6 +197,35 @@ export function planArchiveExpiry(
   history: UpkeepHistory,
 ): BackupInfo | undefined {
   if (facts.bucketProblem !== undefined) return undefined;
+  // Up to 0.5.0, a member whose log archive was turned off could not tag its old log.
+  if (facts.config.backup.journalSeconds === undefined && !isPastGrace(facts, history)) {
+    return undefined;
+  }
   const backup = findProvenBackup(facts, history);
   return backup?.key === history.journalMarkedUpTo ? undefined : backup;
+}
+
+/** The backup before which sources have yet to be tagged. */
+export function planSourceExpiry(
+  facts: UpkeepFacts,
+  history: UpkeepHistory,
+): BackupInfo | undefined {
+  const backup = isPastGrace(facts, history) ? findProvenBackup(facts, history) : undefined;
+  return backup?.key === history.sourcesMarkedUpTo ? undefined : backup;
+}
+
+/** The inputs with which this member thins out its backups; undefined while none is proven. */
+export function planThinning(
+  facts: UpkeepFacts,
+  history: UpkeepHistory,
+  newest: string,
+): BackupThinningInputs | undefined {
+  const proven = findProvenBackup(facts, history)?.rank ?? history.thinned?.proven;
+  if (proven === undefined || newest === "") return undefined;
+  const { keepLast } = facts.config.backup;
+  return { newest, proven, keepLast, hasGraceEnded: isPastGrace(facts, history) };
+}
+
+function isPastGrace({ config, now }: UpkeepFacts, { drillTimes }: UpkeepHistory): boolean {
+  return hasUpgradeGraceEnded(config.backup, drillTimes, now);
 }
