@@ -74,7 +74,7 @@ export class BucketResources {
     // Wait one event loop turn, in which the program may still add members and certificates,
     // whose objects must precede versioning.
     const beforeVersioning = waitForResources(setImmediate().then(() => [...this.stored]));
-    this.removedMembers = pulumi.output(setImmediate().then(() => this.expiringMembers));
+    this.removedMembers = pulumi.output(this.awaitExpiringMembers());
     const rules = {
       // The viewer's policy may decrypt some objects only.
       bucketKeyEnabled: false,
@@ -107,6 +107,11 @@ export class BucketResources {
   /** Lets the backups and the log of these former members expire by age. */
   expireObjectsOf(members: pulumi.Input<string[]>): void {
     this.expiringMembers = members;
+  }
+
+  private async awaitExpiringMembers(): Promise<pulumi.Input<string[]>> {
+    await setImmediate();
+    return this.expiringMembers;
   }
 
   /** Uploads etcd, Node and the agent. No machine can boot before these uploads finish. */

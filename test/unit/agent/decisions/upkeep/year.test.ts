@@ -1,6 +1,15 @@
 /** Tests that upkeep leaves a healthy cluster alone for 400 days, and that its bucket stops growing. */
 
-import { day, gibibyte, lookMinutes, simulateYear, type Load } from "./yearModel.ts";
+import { dayMs } from "./bucketModel.ts";
+import {
+  day,
+  gibibyte,
+  keepDays,
+  lookMinutes,
+  simulateYear,
+  toClock,
+  type Load,
+} from "./yearModel.ts";
 
 const steadyLoads = {
   idle: { liveBytes: () => 1e5 },
@@ -106,4 +115,51 @@ it("a stopped agent does not keep the leader's file from shrinking", () => {
 it("drills replay long logs too", () => {
   const { drilledAges } = simulateYear(steadyLoads.Patroni, { size: 3, reboots: false });
   expect(drilledAges.filter((age) => age >= 60).length / drilledAges.length).toBeGreaterThan(0.3);
+});
+
+describe.each([3, 5])("a cluster of %d with a replica", (size) => {
+  const toDay = (clock: number) => (clock - toClock(0)) / dayMs;
+  /** Days until the weekly run, until midnight, and for which S3 keeps the noncurrent version. */
+  const lateDays = 7 + 1 + 7;
+
+  it.each([
+    { upgradeDay: 0, restoreDay: 50, shrinkDay: 60 },
+    { upgradeDay: 0, restoreDay: 60, shrinkDay: 50 },
+    { upgradeDay: 100, restoreDay: 10, shrinkDay: 20 },
+    { upgradeDay: 100, restoreDay: 10, shrinkDay: 110 },
+  ])("keeps no older version after a restore and a shrink: %j", (events) => {
+    const last = Math.max(...Object.values(events));
+    const { days } = simulateYear(steadyLoads.Patroni, {
+      size,
+      ...events,
+      hasReplica: true,
+      days: last + keepDays + lateDays + 1,
+    });
+    expect(toDay(days.at(-1)?.oldest ?? 0)).toBeGreaterThan(last);
+  });
+
+  it("keeps no version longer than a daily backup after a restore", () => {
+    const { days } = simulateYear(steadyLoads.Patroni, {
+      size,
+      restoreDay: 50,
+      hasReplica: true,
+      days: 150,
+    });
+    const ages = days.map(({ oldest }, at) => at + 0.5 - toDay(oldest));
+    expect(Math.max(...ages)).toBeLessThanOrEqual(keepDays + 1 + 7 + 1);
+  });
+
+  it("loses nothing that 0.5.0 kept within keepDays of the upgrade", () => {
+    const events = { size, restoreDay: 10, shrinkDay: 20, hasReplica: true, days: 100 + keepDays };
+    const listOld = (upgradeDay: number) =>
+      simulateYear(steadyLoads.Patroni, { ...events, upgradeDay }).buckets.all.map(({ current }) =>
+        [...current.values()].filter(({ storedAt }) => toDay(storedAt) < 90).map(({ key }) => key),
+      );
+    const [kept = [], copied] = listOld(Infinity);
+    const kinds = new Set(kept.map((key) => key.split("/").slice(0, 2).join("/")));
+    expect([...kinds]).toEqual(
+      expect.arrayContaining(["control/sources", "backups/m1", "backups/m3"]),
+    );
+    expect(listOld(100)).toEqual([kept, copied]);
+  });
 });
