@@ -2,8 +2,9 @@
 
 import { writeFile } from "node:fs/promises";
 import type { Readable } from "node:stream";
-import { paginateListObjectsV2, S3 } from "@aws-sdk/client-s3";
+import { HeadObjectCommand, paginateListObjectsV2, S3 } from "@aws-sdk/client-s3";
 import { z } from "zod";
+import { createHeaderMiddleware } from "../../../../lab/front/motoClients.ts";
 import { labAdminCredentials, motoPort } from "../../../../lab/paths.ts";
 
 /** The parts of the cluster record that the tests read. */
@@ -110,6 +111,32 @@ export class BucketView {
   async reasonOf({ key }: SeenBackup): Promise<string | undefined> {
     const { Metadata } = await this.#s3.headObject({ Bucket: this.#name, Key: key });
     return Metadata?.["reason"];
+  }
+
+  /** The keys below a prefix that are tagged for expiry, each with its tag's value. */
+  async listTagged(prefix: string): Promise<Record<string, string>> {
+    const tagged: Record<string, string> = {};
+    for (const Key of await this.keys(prefix)) {
+      const { TagSet = [] } = await this.#s3.getObjectTagging({ Bucket: this.#name, Key });
+      for (const { Value = "" } of TagSet) tagged[Key] = Value;
+    }
+    return tagged;
+  }
+
+  async readLifecycleRules() {
+    return (await this.#s3.getBucketLifecycleConfiguration({ Bucket: this.#name })).Rules ?? [];
+  }
+
+  /** Makes an object two days older by S3's clock. */
+  async age(Key: string): Promise<void> {
+    const command = new HeadObjectCommand({ Bucket: this.#name, Key });
+    command.middlewareStack.add(createHeaderMiddleware("x-lab-age"), { step: "build" });
+    await this.#s3.send(command);
+  }
+
+  async rename(Key: string, to: string): Promise<void> {
+    await this.#s3.copyObject({ Bucket: this.#name, Key: to, CopySource: `${this.#name}/${Key}` });
+    await this.#s3.deleteObject({ Bucket: this.#name, Key });
   }
 
   /** Deletes the record, which no policy allows, and returns how to restore it. */
