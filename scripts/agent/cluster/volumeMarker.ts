@@ -48,6 +48,14 @@ export interface SetAsideDataDir {
   readonly generation: number;
 }
 
+/** A set-aside folder, and what decides whether it is kept. */
+export interface InspectedSetAsideFolder extends SetAsideDataDir {
+  /** Whether it was marked to expire when it was set aside. */
+  readonly isMarked: boolean;
+  /** Whether its keys differed from a majority's. */
+  readonly isDiverged: boolean;
+}
+
 /** What is on the member's volume. */
 export type VolumeContents =
   /** EC2 cannot attach the volume now. It must not be treated as blank. */

@@ -173,7 +173,10 @@ export const commandHandlers: Readonly<Record<AgentCommandName, CommandHandler>>
   }),
   stage: defineHandler("stage", async (options) => {
     const { stageRestoreSource } = await import("./switch.ts");
-    return stageRestoreSource(options.key, options.sha256);
+    const { noteServingBeforeRestore } = await import("../recovery/restoreEvidence.ts");
+    const answer = await stageRestoreSource(options.key, options.sha256);
+    await noteServingBeforeRestore(options.key);
+    return answer;
   }),
   switch: defineHandler("switch", async ({ token, source, fenced, ...options }) => {
     const { switchGeneration } = await import("./switch.ts");

@@ -15,6 +15,7 @@ import { readBootScriptNotice } from "../adapters/machine/bootScript.ts";
 import { areClientsBlocked } from "../adapters/machine/clientBlock.ts";
 import { readVolumeIdInUse } from "../adapters/volume/device.ts";
 import { listDivergedCopies } from "../adapters/volume/divergedCopies.ts";
+import { inspectSetAsideFolders } from "../adapters/volume/setAsideFolders.ts";
 import { isErrno, readFileIfExists } from "../adapters/os/files.ts";
 import { loadCachedApprovedState, loadMachineIdentity } from "../adapters/machine/desiredState.ts";
 import { getQuotaBytes } from "../adapters/machine/etcdEnvironment.ts";
@@ -27,6 +28,7 @@ import { cacheAsync, memoizeAsync } from "../adapters/os/memoize.ts";
 import { ProgramFailed, runProgram } from "../adapters/os/process.ts";
 import { EtcdServiceWatch, type ServiceState } from "../adapters/os/systemd.ts";
 import { describeStalledExpiry } from "../decisions/backup/proof.ts";
+import { describeKeptFolders } from "../decisions/recovery/setAsideExpiry.ts";
 import { hasDefragmentationFile } from "../upkeep/defragment.ts";
 import { readNoSpaceState, readUpkeepState, type UpkeepState } from "../upkeep/upkeepState.ts";
 import { queryEtcdStatus } from "./etcdStatus.ts";
@@ -65,6 +67,7 @@ const serviceWatch = new EtcdServiceWatch();
 const readVolume = cacheAsync(
   async () => ({
     facts: { ...(await readVolumeFacts()), ...(await readDivergedCopies()) },
+    setAside: await inspectSetAsideFolders(),
     // A starting etcd does not report its size.
     database: await stat(paths.database).catch(() => undefined),
   }),
@@ -142,6 +145,7 @@ export async function collectMachineStatus(): Promise<MachineStatus> {
     updateFailure === undefined ? [] : `Debian's last updates failed: ${updateFailure}`,
     bootScript ?? [],
     describeStalledExpiry(upkeep?.drillTimes, config.backup.drillEveryHours, Date.now()) ?? [],
+    describeKeptFolders(volume?.setAside ?? [], config.backup.keepDays, Date.now()) ?? [],
     isMemoryLow ? `its memory in use has reached ${memoryPercent} %` : [],
     describeOversizedDatabase(volume?.database?.size ?? 0, readMachineMemoryMiB(config)) ?? [],
   ].flat();

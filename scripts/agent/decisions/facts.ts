@@ -49,7 +49,8 @@ export interface OwnMemberFacts {
    * generation. `isAbandoned`: the operator's command has exited.
    */
   readonly restoreRequest?:
-    { readonly generation: number; readonly isAbandoned: boolean } | undefined;
+    | { readonly generation: number; readonly isAbandoned: boolean; readonly token?: string }
+    | undefined;
 }
 
 /** The state of etcd now, on this machine and elsewhere. */
@@ -194,7 +195,7 @@ export type AgentAction =
     }
   /** Ask etcd to promote this learner. */
   | { readonly kind: "promote" }
-  /** Stop etcd if it runs, and move the whole data directory aside. Never deletes it. */
+  /** Stop etcd if it runs, and move the whole data directory aside. */
   | { readonly kind: "setAside"; readonly generation: number; readonly because: string }
   /** Stop etcd, because its keys differ from another member's and may be wrong. */
   | { readonly kind: "stop"; readonly because: string }

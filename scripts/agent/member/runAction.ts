@@ -16,6 +16,7 @@ import type { ActionContext } from "../recovery/context.ts";
 import { publishDivergenceNotices } from "../recovery/divergenceNotices.ts";
 import { recoverAutomatically } from "../recovery/newGeneration.ts";
 import { restoreMemberData } from "../recovery/restore.ts";
+import { noteStopForRestore } from "../recovery/restoreEvidence.ts";
 import {
   openRollCall,
   closeRollCall,
@@ -68,7 +69,7 @@ export async function runAction(action: AgentAction, context: ActionContext): Pr
         state: "starting",
         reason: `setting its data aside: ${action.because}`,
       });
-      return setDataDirAside(action.generation);
+      return setDataDirAside(action.generation, context.facts);
     case "stop":
       logLine(`stopping etcd: ${action.because}`);
       return withFailpoints("mismatch:stop", stopEtcd);
@@ -100,7 +101,8 @@ export async function runAction(action: AgentAction, context: ActionContext): Pr
         wait: "rollCall",
         reason: `stopping etcd for the roll call of epoch ${action.epoch}`,
       });
-      return holdEtcdForRollCall(action.epoch);
+      await holdEtcdForRollCall(action.epoch);
+      return noteStopForRestore(context, action.epoch);
     case "attest":
       return publishAttestation(context, action.record);
     case "propose":

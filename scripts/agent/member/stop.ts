@@ -9,6 +9,9 @@ import { withFailpoints } from "../adapters/os/failpoint.ts";
 import { logLine } from "../adapters/os/log.ts";
 import { stopEtcd } from "../adapters/os/systemd.ts";
 import { recordDataDamage } from "../adapters/volume/corruption.ts";
+import type { AgentFacts } from "../decisions/facts.ts";
+import { buildSetAsideName } from "../decisions/recovery/setAsideExpiry.ts";
+import { markReplacedData } from "../recovery/restoreEvidence.ts";
 
 /**
  * Stops etcd for a roll call. It first writes `held` to the volume and syncs it, so etcd stays
@@ -51,19 +54,17 @@ export async function markDataCorrupt(because: string): Promise<void> {
   );
 }
 
-/**
- * Moves the whole data directory aside. It is never deleted, because the next generation may need
- * it.
- */
-export async function setDataDirAside(generation: number): Promise<void> {
+/** Moves the whole data directory aside, because the next generation may need it. */
+export async function setDataDirAside(generation: number, facts: AgentFacts): Promise<void> {
   await withFailpoints("setAside:stop", stopEtcd);
   // A half-finished restore can be deleted, because its source is still in the bucket.
   await rm(paths.restoring, { recursive: true, force: true });
   if (!existsSync(paths.data)) {
     return;
   }
-  const time = new Date().toISOString().replaceAll(":", "");
-  const place = `${paths.mount}/set-aside-${generation}-${time}`;
+  const folder = buildSetAsideName(generation, new Date());
+  await markReplacedData(facts, folder);
+  const place = `${paths.mount}/${folder}`;
   await withFailpoints("setAside:rename", async () => {
     await rename(paths.data, place);
     await syncFolder(paths.mount);

@@ -36,6 +36,7 @@ import { requireSpaceToDefragment } from "./freeSpace.ts";
 import { expireArchivedLog, expireSources, thinOutBackups, updateDrillTimes } from "./retention.ts";
 import { readUpkeepState, writeUpkeepState, type UpkeepState } from "./upkeepState.ts";
 import { trackBackupCopy, type BackupCopyState } from "./backupCopy.ts";
+import { deleteExpiredFolders } from "./setAsideExpiry.ts";
 import { trackDataLoss } from "./dataLoss.ts";
 import { computeMetricValues, publishMetrics } from "./metrics.ts";
 import { observeForUpkeep, type UpkeepObservation, readTlsIfInstalled } from "./observe.ts";
@@ -139,6 +140,7 @@ class UpkeepRun {
       await this.#part("journal", async () => {
         this.#remember(await expireArchivedLog(view, this.#state));
       });
+      await this.#part("cleanup", () => deleteExpiredFolders(view, this.#state));
     } finally {
       ended.abort();
       await Promise.all(meanwhile);

@@ -16,6 +16,8 @@ export const installArtifacts = nothing;
 export const growFileSystem = nothing;
 export const runOrThrow = nothing;
 export const fetchRevokedClients = nothing;
+/** The model runs no upkeep, which alone deletes a folder, so it needs no evidence for that. */
+export const readRestoreEvidence = nothing;
 export const markNewData = nothing;
 export const markRestoredData = nothing;
 export const readAccessMetadata = (): Promise<object> => done({});

@@ -72,6 +72,8 @@ export const paths = {
   /** An operator's request to stop etcd for a restore, and the source that was prepared for it. */
   restoreRequest: `${agentRootFolder}/run/etcd-cluster/restore-request.json`,
   prepared: `${agentRootFolder}/run/etcd-cluster/prepared.json`,
+  /** What this member has seen of the last restore of a serving cluster. */
+  restoreEvidence: `${agentRootFolder}/run/etcd-cluster/restore-evidence.json`,
   /** AWS's notices about this machine, as text for `status`. */
   notice: `${agentRootFolder}/run/etcd-cluster/notice`,
   /**
@@ -169,6 +171,8 @@ export const paths = {
    * such a copy.
    */
   wrongKeys: `${agentRootFolder}${etcdDataDirectory}/etcd-cluster.wrong-keys`,
+  /** Has the name of the folder that this data is set aside as, if that folder may expire. */
+  expires: `${agentRootFolder}${etcdDataDirectory}/etcd-cluster.expires`,
   /** Where a source is restored to before it becomes the data. Emptied before every attempt. */
   restoring: `${agentRootFolder}${etcdDataDirectory}.restoring`,
   /** The intent of a restore, written before the member's name goes into `joined`. */

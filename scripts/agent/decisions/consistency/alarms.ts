@@ -49,6 +49,11 @@ export function mayBeCorrupt(alarms: readonly EtcdAlarm[], id: string | undefine
   );
 }
 
+/** Whether any CORRUPT alarm is raised. A member's status shows that even without a quorum. */
+export function hasCorruptAlarm({ errors }: Pick<MemberStatus, "errors">): boolean {
+  return errors.some((error) => error.includes("CORRUPT"));
+}
+
 interface VoterAnswer {
   readonly status: Pick<MemberStatus, "id" | "clusterId" | "leader">;
   readonly alarms: readonly EtcdAlarm[];

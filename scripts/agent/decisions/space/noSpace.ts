@@ -5,6 +5,7 @@
  */
 
 import { compareMemberNames, type MemberStatus } from "../../cluster/memberList.ts";
+import { hasCorruptAlarm } from "../consistency/alarms.ts";
 
 /**
  * Headroom below the quota that keeps NOSPACE from being raised again at once. It exceeds the
@@ -30,8 +31,7 @@ export function hasNoSpaceAlarm({ errors }: Pick<MemberStatus, "errors">): boole
 export function shouldClearNoSpace(
   status: Pick<MemberStatus, "id" | "leader" | "errors">,
 ): boolean {
-  const isCorrupt = status.errors.some((error) => error.includes("CORRUPT"));
-  return status.leader === status.id && hasNoSpaceAlarm(status) && !isCorrupt;
+  return status.leader === status.id && hasNoSpaceAlarm(status) && !hasCorruptAlarm(status);
 }
 
 /** The database size and quota of a voter that has a quorum. */
