@@ -6,7 +6,7 @@ import { resolveIfKnown } from "../engine/knownValues.ts";
 import { clientLedgerSchema, mergeAuthorities } from "../contract/stored/runRecords.ts";
 import { RunStateStore } from "../engine/lastRun.ts";
 import { withholdUntil } from "../engine/order.ts";
-import { abortOnProblems } from "../engine/refusal.ts";
+import { abortOnProblems, abortProgram } from "../engine/refusal.ts";
 import { isMocked } from "../engine/runtime.ts";
 import {
   checkKeyOwners,
@@ -28,6 +28,7 @@ import {
 } from "../plan/changes/renewals.ts";
 import {
   checkDroppedClients,
+  describeLateCertificate,
   type ClientsOfRun,
   type IssuedClient,
 } from "../plan/changes/droppedClients.ts";
@@ -173,17 +174,20 @@ export class ClientLedgerStore {
     return withholdUntil(this.stored, value);
   }
 
+  /**
+   * Aborts once the ledger is closed: Pulumi takes a component's outputs only once in a run. Call
+   * this before the client's key is created. A unit test has no later run that could revoke it.
+   */
+  assertOpenFor(client: string): void {
+    if (this.isClosed && !isMocked()) abortProgram(describeLateCertificate(client));
+  }
+
   /** Adds a certificate of this run, and the resource names of the client's keys. */
   recordCertificate(
     { client, isNameless }: IssuedClient,
     certificate: pulumi.Output<CurrentCertificate>,
     keyResources: readonly string[],
   ): void {
-    if (this.isClosed) {
-      void pulumi.log.warn(
-        `revokedClientKeys cannot revoke the certificate of ${client}, because it is issued too late to be recorded, and removing the client would leave its key valid. Issue it right after the cluster is constructed, not in an apply or after an await.`,
-      );
-    }
     this.issued.push(certificate);
     this.issuedClients.push({ client, isNameless });
     this.keyOwners.push(...keyResources.map((resource): [string, string] => [resource, client]));

@@ -310,6 +310,7 @@ export class CertificateIssuer {
     request: CertificateRequest,
     { uses, lifetime, client, isNameless }: CertificateProfile,
   ): IssuedCertificateWithKeys {
+    if (client !== undefined) this.ledger.assertOpenFor(client.name);
     const { commonName } = request;
     const keyNumber = 1 + (client ? this.countRevokedKeys(client.name) : 0);
     const formatName = (generation: CaGeneration): string =>

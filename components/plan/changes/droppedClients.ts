@@ -120,3 +120,12 @@ export function checkDroppedClients(
     },
   ];
 }
+
+/** The refusal of a certificate that the ledger cannot take. A node group issues the operator's. */
+export function describeLateCertificate(client: string): string {
+  const remedy =
+    client === operatorUserName
+      ? "construct the EtcdNodeGroup right after its TlsAuthority, with no apply or await between them"
+      : `call issueClientCertificate(${JSON.stringify(client)}) right after the constructor of the cluster or TlsAuthority, not in an apply or after an await. The client keeps its key and certificate`;
+  return `The certificate of ${client} is issued too late to be recorded, so revokedClientKeys could not revoke it.\n    Remedy: ${remedy} (docs/runbooks/certificates.md#revoke-a-clients-key).`;
+}

@@ -122,6 +122,54 @@ test("a name moves to issueClientCertificate, but not into an apply", async () =
   assert.equal(await refuse(moved), line);
 });
 
+test("a certificate that comes too late for the record is refused", async () => {
+  const program: RunOptions["program"] = ({ EtcdCluster, settings }) => {
+    const cluster = new EtcdCluster("etcd", settings);
+    const issue = () => void cluster.issueClientCertificate("late");
+    const { WHEN = "" } = process.env;
+    if (WHEN.includes("early")) issue();
+    if (WHEN.includes("apply")) cluster.clientCertificate.apply(issue);
+    if (WHEN === "await")
+      void new Promise((end) => cluster.clientCertificate.apply(end)).then(issue);
+    return cluster;
+  };
+  for (const [WHEN, options] of [
+    ["apply", preview],
+    ["apply", {}],
+    ["await", {}],
+  ] as const) {
+    const { failed, said, operations } = await stack.run(base, {
+      ...options,
+      program,
+      env: { WHEN },
+    });
+    assert.deepEqual([failed, operations], [true, []], said.slice(-4000));
+    assert.match(
+      said,
+      /The certificate of late is issued too late.*\n +Remedy: call issueClientCertificate\("late"\) right after/,
+    );
+  }
+  await succeed({}, { program, env: { WHEN: "early, and again in an apply" } });
+  assert.equal(await refuse({}), "revokedClientKeys: { late: 1 },");
+});
+
+test("a certificate that an earlier release issued late keeps its key, and is recorded", async () => {
+  const { serials } = await listKeys();
+  const state = await stack.exportState();
+  const ledger = state.deployment.resources?.find(({ type }) => type.endsWith(":Issued"));
+  Object.assign(ledger?.outputs ?? assert.fail(), { certificates: [], keyOwners: [] });
+  await stack.importState(state);
+  stack.world.resources.delete("config/pulumi/keys.json");
+  const program: RunOptions["program"] = ({ EtcdCluster, settings }) => {
+    const cluster = new EtcdCluster("etcd", settings);
+    cluster.issueClientCertificate("search.v2");
+    return cluster;
+  };
+  await succeed({ clientCertificates: { app: {} } }, { program, args: ["--refresh"] });
+  await succeed({ ...removed, ...paste(await refuse(removed)) });
+  assert.deepEqual(listRejectedSerials(), serials);
+});
+
 test("a client that an earlier release dropped stops every run but the job", async () => {
   const readLedger = async () => {
     const state = await stack.exportState();
