@@ -12,6 +12,7 @@ import { setZonePartitioned } from "../../../lab/cli/fault/actions.ts";
 import { scaleDeadline } from "../../support/deadline.ts";
 import { waitFor } from "../../support/poll.ts";
 import { Cluster, defaultsStack } from "../faults/harness/cluster.ts";
+import { on } from "../faults/harness/machine.ts";
 import { now } from "../faults/writer/clock.ts";
 import { judge, resumption } from "../faults/writer/judge.ts";
 import { must, run } from "../lab/support.ts";
@@ -96,6 +97,11 @@ test("going back under a writer takes one command, no machine, and on an idle ho
     /"Count" : 25600$/m,
   );
   assert.deepEqual([await generation(), await machines()], [began + 1, hosts]);
+  // Even the member that stopped last, without a quorum, lets its old data expire.
+  for (const member of await cluster.members()) {
+    const script = `cd /var/lib/etcd/set-aside-${began}-* && grep -x "$(basename "$PWD")" etcd-cluster.expires`;
+    await on(member, ["sh", "-c", script]);
+  }
   const gap = resumption(lines, startedAt).silenceMs / 1000;
   t.diagnostic(
     `the command took ${outcome.seconds.toFixed(0)} s; writes stopped for ${gap.toFixed(1)} s`,

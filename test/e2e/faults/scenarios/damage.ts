@@ -19,7 +19,7 @@ export function damageScenarios(): void {
   olderGeneration();
 }
 
-/** The data that a member has set aside; it is never deleted. */
+/** The data that a member has set aside. */
 export async function setAside(
   { cluster }: Pick<Stage, "cluster">,
   name: string,
