@@ -188,7 +188,7 @@ export class AwsInventory {
       aws.s3.getObjects({ bucket, prefix, delimiter: "/" }, this.invokeOptions),
     );
     const folders = await Promise.all(listings).then(
-      (all) => all.flatMap(({ commonPrefixes }) => commonPrefixes),
+      (all: Partial<aws.s3.GetObjectsResult>[]) => all.flatMap((each) => each.commonPrefixes ?? []),
       () => allMemberNames.map(bucketKeys.backups),
     );
     return allMemberNames.filter((name) => folders.some((each) => each.endsWith(`/${name}/`)));

@@ -56,11 +56,11 @@ new aws.s3.BucketPolicy(
 );
 
 // Objects expire by age, never by a tag, which the cluster's account controls. A restore needs
-// control/ and journal/<member>/leaders/ however old they are.
+// control/cluster.json and journal/<member>/leaders/ however old they are.
 const logs = [1, 2, 3, 4, 5, 6, 7].flatMap((n) => [`journal/m${n}/g`, `journal/m${n}/recent/`]);
 new aws.s3.BucketLifecycleConfiguration("copy", {
   bucket,
-  rules: ["backups/", ...logs].map((prefix) => ({
+  rules: ["backups/", "control/sources/", ...logs].map((prefix) => ({
     id: prefix,
     status: sourceRoleArn === undefined ? "Disabled" : "Enabled",
     filter: { prefix },

@@ -30,6 +30,11 @@ export class Bucket {
     return this.#objects.get(key);
   }
 
+  /** Whether an object under this prefix has this value. */
+  holds(prefix: string, value: unknown): boolean {
+    return [...this.#objects].some(([key, each]) => key.startsWith(prefix) && each.value === value);
+  }
+
   put(key: string, value: unknown, condition: Condition, late = false): "done" | "refused" {
     const there = this.#objects.get(key);
     const holds =

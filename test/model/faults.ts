@@ -272,7 +272,7 @@ const events: Readonly<Record<Exclude<keyof Rates, "agent" | "operator">, Event>
     const backup = world.random.pick(world.backups);
     const content = backup === undefined ? undefined : world.contents.get(backup.sha256);
     // A source is an object of its own.
-    const used = world.bucket.get(bucketKeys.source(backup?.sha256 ?? "")) !== undefined;
+    const used = world.bucket.holds(bucketKeys.source(""), backup?.sha256);
     if (backup !== undefined && content !== undefined && !used) {
       world.contents.set(backup.sha256, { ...content, readable: false });
     }

@@ -23,6 +23,16 @@ const occasionalCalls: readonly CallKind[] = [
       "s3:x-amz-server-side-encryption": ["aws:kms"],
     },
   },
+  // A drill has proven a backup that is over a day newer than a source.
+  {
+    role: RoleKind.member,
+    action: "s3:PutObjectTagging",
+    resource: "arn:aws:s3:::{bucket}/control/sources/{sha256}",
+    context: {
+      "s3:requestobjecttag/etcd-cluster:expire": ["yes"],
+      "s3:requestobjecttagkeys": ["etcd-cluster:expire"],
+    },
+  },
   // An upload is large enough to go in parts.
   ...["backups/{self}/{name}", "control/sources/{sha256}"].map((key) => ({
     role: RoleKind.member,

@@ -326,27 +326,18 @@ describe("from a roll call to the next generation", { timeout: scaleDeadline(600
     assert.deepEqual([...machine("m1").processState.unreadable], []);
   });
 
-  it("junk that another member stored under the source's key does not stop the next generation", async () => {
+  it("a source's key cannot be foreseen from its hash", async () => {
     give(machine("m3"));
     put(buildRollCallRecord());
     await rounds("m3", ["hold", "attest"]);
     await rounds("m1", ["attest"]);
     await rounds("m2", ["attest"]);
-    let foreseen = "";
-    s3.refuse = (key) => {
-      if (foreseen === "" && key.startsWith("control/sources/")) {
-        foreseen = key;
-        s3.objects.set(key, Buffer.from("junk"));
-      }
-      return false;
-    };
     await rounds("m3", ["propose"]);
     const { generation, source } = record() as ClusterRecord & {
       source: { key: string; sha256: string };
     };
     assert.equal(generation, 2);
-    assert.equal(foreseen, `control/sources/${source.sha256}`);
-    assert.notEqual(source.key, foreseen);
+    assert.notEqual(source.key, `control/sources/${source.sha256}`);
     const bytes = s3.objects.get(source.key) ?? Buffer.alloc(0);
     assert.equal(createHash("sha256").update(bytes).digest("hex"), source.sha256);
     await rounds("m1", ["restore"]);

@@ -76,6 +76,18 @@ const changesByLastRelease: Readonly<Record<string, readonly Intended[]>> = {
       names: /^etcd-backup-description$/,
       reason: "it names the artifacts, which `status` looks for",
     },
+    {
+      op: "update",
+      type: "aws:iam/rolePolicy:RolePolicy",
+      names: /^etcd-m[123]/,
+      only: ["policy"],
+      reason: "members may tag sources for expiry",
+    },
+    {
+      op: "update",
+      type: "aws:s3/bucketLifecycleConfiguration:BucketLifecycleConfiguration",
+      reason: "tagged sources expire",
+    },
   ],
   ad8460f: [
     {

@@ -98,10 +98,12 @@ export function answerInvoke(world: World, token: string, args: Fields): Fields 
       return { ids: findVolumes(world, args).map(({ id }) => id) };
     case "aws:ebs/getVolume:getVolume":
       return findVolumes(world, args)[0];
-    case "aws:s3/getObjects:getObjects":
-      return {
-        keys: [...world.resources.keys()].filter((key) => key.startsWith(String(args["prefix"]))),
-      };
+    case "aws:s3/getObjects:getObjects": {
+      const prefix = String(args["prefix"]);
+      const keys = [...world.resources.keys()].filter((key) => key.startsWith(prefix));
+      const toFolder = (key: string) => key.slice(0, key.indexOf("/", prefix.length) + 1);
+      return args["delimiter"] === "/" ? { commonPrefixes: keys.map(toFolder) } : { keys };
+    }
     case "aws:s3/getObject:getObject": {
       const body = readObject(world, String(args["key"]));
       return body === undefined ? undefined : { body };

@@ -56,7 +56,15 @@ describe("bucket", () => {
         id: "unfinished-sources",
         status: "Enabled",
         filter: { prefix: "control/sources/" },
+        expiration: { expiredObjectDeleteMarker: true },
         abortIncompleteMultipartUpload: { daysAfterInitiation: 1 },
+      },
+      {
+        id: "marked-sources",
+        status: "Enabled",
+        filter: { and: { prefix: "control/sources/", tags: { "etcd-cluster:expire": "yes" } } },
+        expiration: { days: 30 },
+        noncurrentVersionExpiration: { noncurrentDays: 7 },
       },
       {
         id: "superseded-journal",

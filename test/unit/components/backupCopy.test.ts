@@ -93,7 +93,7 @@ test("what expires in the bucket expires in its copy", () => {
   const rules = (recording: Recording<unknown>, name: string) =>
     recording.find(type, name).inputs["rules"] as { id: string }[];
   const expected = rules(without, "etcd-backup-lifecycle").filter(({ id }) =>
-    /-(backups|journal)/.test(id),
+    /-(backups|journal|sources)/.test(id),
   );
   expect(rules(cluster, "etcd-backup-copy-eu-west-1-lifecycle")).toEqual(expected);
 });

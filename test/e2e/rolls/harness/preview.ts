@@ -53,6 +53,12 @@ export function changesOf(text: string): Change[] {
   }
   // The record of the settings goes with any change of them. Alone, it spoils an empty preview.
   if (found.size > 1) found.delete("update pulumi:index:Stash etcd-applied");
+  // Whether a resize creates, replaces or deletes this command depends on the rolls before it.
+  // test/integration/engine/removedMembers.test.ts checks when it runs.
+  if (found.has("update command:remote:Command etcd-resize")) {
+    for (const op of ["create", "replace", "delete"])
+      found.delete(`${op} command:remote:Command etcd-shrunk`);
+  }
   return [...found.values()];
 }
 

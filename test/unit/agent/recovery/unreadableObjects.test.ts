@@ -1,6 +1,6 @@
 /** Tests which steps of a recovery go on without an object that S3 has but does not hand out. */
 
-import { createHash } from "node:crypto";
+import crypto, { createHash } from "node:crypto";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -279,7 +279,8 @@ it.each(["KMS.KMSInternalException", "RequestTimeout"])(
   "the upload of a source is repeated after %s, and so is reading it back",
   async (code) => {
     const sha256 = createHash("sha256").update("a snapshot").digest("hex");
-    const key = bucketKeys.source(sha256);
+    const key = bucketKeys.source("0".repeat(64));
+    jest.spyOn(crypto, "randomBytes").mockImplementationOnce(() => Buffer.alloc(32));
     s3.nextWriteErrors.set(key, code);
     s3.nextReadErrors.set(key, code);
     const folder = mkdtempSync(join(tmpdir(), "etcd-source-"));

@@ -61,9 +61,24 @@ describe("a member's own backups", () => {
     expect(verdicts(own, { proven })).toEqual(["0 yes"]);
   });
 
-  it("stay if they are the newest of their generation", () => {
+  it("stay for keepDays if they are the last of their generation, and through the grace", () => {
     const own = taken([0], [0.25], [0.5], [0.6, 2], [0.75, 2], [100, 3]);
     expect(verdicts(own)).toEqual(["0 yes", "1 thinned", "3 yes"]);
+    const hasGraceEnded = true;
+    expect(verdicts(own, { hasGraceEnded })).toEqual([
+      "0 yes",
+      "1 thinned",
+      "2 yes",
+      "3 yes",
+      "4 yes",
+    ]);
+    const proven = { generation: 2, term: 1, index: 4 };
+    expect(verdicts(own, { hasGraceEnded, proven })).toEqual([
+      "0 yes",
+      "1 thinned",
+      "2 yes",
+      "3 yes",
+    ]);
   });
 
   it("stay when no new ones come, and when there are none", () => {

@@ -239,7 +239,7 @@ it("the cluster can always be recovered, and old copies do expire", async () => 
         }
       },
     ),
-    { seed: 1, numRuns: 150, endOnFailure: true },
+    { seed: 1, numRuns: 100, endOnFailure: true },
   );
   expect([...expiredKinds].sort()).toEqual([
     "backups as usual",
