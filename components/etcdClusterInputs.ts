@@ -408,8 +408,8 @@ export interface BackupInputs {
    */
   keepLast?: number | undefined;
   /**
-   * Age in days at which older backups expire, 1 to 3650. Until then, one backup a day is kept, and
-   * the log between them. Defaults to 30.
+   * Age in days at which older backups and other copies of the keys expire, 1 to 3650. Until then,
+   * one backup a day is kept, and the log between them. Defaults to 30.
    */
   keepDays?: number | undefined;
   /**

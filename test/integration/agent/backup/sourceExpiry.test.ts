@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
 
+import { fakeMountedVolume, installStubs } from "../../../support/agent/agentMachine.ts";
 import { UpkeepCluster } from "../../../support/agent/upkeepCluster.ts";
 
 async function startCluster(context: TestContext) {
@@ -35,9 +36,12 @@ test("sources are tagged keepDays after the upgrade, if a proven backup is a day
 
 test("no generation begins with a source that was prepared long ago", async (context) => {
   const cluster = await startCluster(context);
+  context.after(installStubs(cluster.root("m1")));
+  fakeMountedVolume(cluster.root("m1"), "vol-00000001");
   await cluster.agent("m1", "backup", "--reason", "asked");
   const [copy = ""] = cluster.cloud.backups();
   const prepared = await cluster.agent("m1", "prepare", "--copy", copy);
+  assert.notEqual(prepared.stdout, "", prepared.stderr);
   const { source } = JSON.parse(prepared.stdout) as { source: { sha256: string } };
   const switchAt = async (hours: number) => {
     cluster.clockAheadHours = hours;

@@ -59,7 +59,7 @@ it.each<[string, DrillResult, object | undefined]>([
 
 it("after a failed drill, a recorded hash proves only later backups", () => {
   const failed = trackDrillTimes({ provenAt: 1 }, drill(own, { log }), "m1", noon + hour);
-  expect(failed).toEqual({ provenAt: 1, failedAt: noon + hour });
+  expect(failed).toEqual({ provenAt: 1, failedAt: noon + hour, upgradedAt: noon + hour });
   const next = noon + 3 * hour;
   expect(trackDrillTimes(failed, drill(own, { at: next }), "m1", next)).toEqual(failed);
   const later = backup({ takenAt: noon + 2 * hour });
@@ -67,10 +67,11 @@ it("after a failed drill, a recorded hash proves only later backups", () => {
 });
 
 it("the times begin with the first look, and follow a clock that is set back", () => {
-  expect(trackDrillTimes(undefined, undefined, "m1", 5)).toEqual({ provenAt: 5 });
+  expect(trackDrillTimes(undefined, undefined, "m1", 5)).toEqual({ provenAt: 5, upgradedAt: 5 });
   expect(trackDrillTimes({ provenAt: 8, failedAt: 9 }, undefined, "m1", 5)).toEqual({
     provenAt: 5,
     failedAt: 5,
+    upgradedAt: 5,
   });
 });
 
