@@ -48,6 +48,6 @@ test("no generation begins with a source that was prepared long ago", async (con
     const options = ["--token", cluster.clusterUid, "--timeout-seconds", "1"];
     return (await cluster.agent("m1", "switch", "--source", source.sha256, ...options)).stderr;
   };
-  assert.match(await switchAt(11), /request/);
+  assert.match(await switchAt(11), /no longer connected/);
   assert.match(await switchAt(13), /prepared over 12 hours ago, .*: run the restore again/);
 });
