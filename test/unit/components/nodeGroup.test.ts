@@ -32,6 +32,17 @@ test("without a load balancer, a node group has no security group or rule for on
   expect(value).toEqual(["etcd-firewall-members-id", "", "etcd-private-a-id"]);
 });
 
+test("a node group's members learn the keepDays of its bucket", async () => {
+  const recording = await run(() =>
+    compose({
+      loadBalancer: false,
+      bucket: new etcd.BackupBucket("own", { clusterName: "etcd", keepDays: 90, region }),
+    }),
+  );
+  const { inputs } = recording.find("aws:s3/bucketObjectv2:BucketObjectv2", "etcd-m1-config");
+  expect(JSON.parse(String(inputs["content"]))).toHaveProperty("backup.keepDays", 90);
+});
+
 test("a node group has every output of a cluster that no other part gives", async () => {
   const { result: cluster } = await run(() => new etcd.EtcdCluster("etcd", { region, adminCidrs }));
   const { result: group } = await run(() => compose({ loadBalancer: false }));
