@@ -175,8 +175,13 @@ async function listS3Permissions(
   const version = params.text("versionId") === undefined ? "" : "Version";
   switch (operation) {
     case "GetObject":
-    case "HeadObject":
-      return [onObject(`s3:GetObject${version}`), ...(await encrypted("kms:Decrypt"))];
+    case "HeadObject": {
+      // Of an object's metadata, only the checksum is encrypted.
+      const decrypts =
+        operation === "GetObject" || getRequestHeader(request, "x-amz-checksum-mode") === "ENABLED";
+      const key = decrypts ? await encrypted("kms:Decrypt") : [];
+      return [onObject(`s3:GetObject${version}`), ...key];
+    }
     case "GetObjectTagging":
     case "DeleteObjectTagging":
       return [onObject(`s3:${operation}`)];
