@@ -28,7 +28,7 @@ const backupKeyPattern = /^[A-Za-z0-9/.-]{1,300}$/;
 const memberSpecPattern = `${memberNamePattern}=[0-9.]{7,15}=vol-[0-9a-f]{8,17}`;
 
 /** Matches the reason for a backup, which is stored with the backup for operators. */
-export const backupReasonPattern = /^[a-z][A-Za-z]{0,31}$/;
+export const backupReasonPattern = /^[A-Za-z0-9][A-Za-z0-9-]{0,31}$/;
 
 const memberListPattern = new RegExp(`^${memberNamePattern}(,${memberNamePattern})*$`);
 

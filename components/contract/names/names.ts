@@ -45,6 +45,12 @@ export function isValidCertificateDnsName(name: string): boolean {
   );
 }
 
+/** The region in the name of a cluster's bucket or of its regional copy; undefined for others. */
+export function parseRegionFromBucket(bucket: string): string | undefined {
+  const ending = /-\d{12}-((?:[a-z]+-)+(?:central|north|south|east|west)+-\d+)(?:-[0-9a-f]{6})?$/;
+  return ending.exec(bucket)?.[1];
+}
+
 /** IAM names include the region because IAM is global; bucket names also include the account id. */
 export function buildPhysicalNames(cluster: string, region: string) {
   // Same-named clusters in two regions may replicate to the same third region, so the replica

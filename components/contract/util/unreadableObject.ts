@@ -3,21 +3,26 @@
 import { errorMessage } from "./errorMessage.ts";
 import { getHttpStatus } from "./httpStatus.ts";
 
-const remediesByS3Code = new Map([
-  [
-    "InvalidObjectState",
-    "run `aws s3api restore-object` for it, which may take hours, and exempt the bucket from the rule that archives objects",
-  ],
-  ["KMS.DisabledException", "run `aws kms enable-key` for that key"],
-  [
-    "KMS.KMSInvalidStateException",
-    "if that key is pending deletion, run `aws kms cancel-key-deletion`, then `aws kms enable-key`",
-  ],
-  [
-    "KMS.NotFoundException",
-    "if that key is deleted, use a copy of the bucket in another region or account",
-  ],
-]);
+/** @param keyArn the object's KMS key, if the caller has the right to the object itself */
+function chooseRemedy(code: string, keyArn: string | undefined): string | undefined {
+  const flags = keyArn === undefined ? "" : ` --key-id ${keyArn} --region ${keyArn.split(":")[3]}`;
+  const formatKmsCommand = (verb: string): string => `\`aws kms ${verb}${flags}\``;
+  const ifDeleted = "use a copy of the bucket in another region or account";
+  switch (code) {
+    case "InvalidObjectState":
+      return "run `aws s3api restore-object` for it, which may take hours, and exempt the bucket from the rule that archives objects";
+    case "KMS.DisabledException":
+      return `run ${formatKmsCommand("enable-key")} for that key`;
+    case "KMS.KMSInvalidStateException":
+      return `if that key is pending deletion, run ${formatKmsCommand("cancel-key-deletion")}, then ${formatKmsCommand("enable-key")}`;
+    case "KMS.NotFoundException":
+      return `if ${keyArn ?? "that key"} is deleted, ${ifDeleted}`;
+    default:
+      return keyArn !== undefined && denialCodes.includes(code)
+        ? `get kms:Decrypt on its key ${keyArn}, in your policy and in the key's. If ${formatKmsCommand("describe-key")} does not find that key, it is deleted: ${ifDeleted}`
+        : undefined;
+  }
+}
 
 /** The errors of KMS that last until a person acts. Any other may pass, also an unknown one. */
 const unusableKeyCodes = [
@@ -32,6 +37,11 @@ const denialCodes = ["AccessDenied", "KMS.AccessDeniedException"];
 /** Whether S3 has passed on that KMS cannot use a key. */
 export function isKeyUnusable(error: unknown): error is Error {
   return error instanceof Error && unusableKeyCodes.includes(error.name);
+}
+
+/** Whether the object's KMS key is, or may be, why a read has failed. */
+export function isKeySuspect(error: unknown): boolean {
+  return isKeyUnusable(error) || (error instanceof Error && denialCodes.includes(error.name));
 }
 
 /**
@@ -61,11 +71,16 @@ export function isTransientS3Error(error: unknown): boolean {
 }
 
 /** Names the object of a failed read, which S3's message does not, and adds a known remedy. */
-export function describeFailedRead(bucket: string, key: string, error: unknown): string {
+export function describeFailedRead(
+  bucket: string,
+  key: string,
+  error: unknown,
+  keyArn?: string,
+): string {
   const failure = `s3://${bucket}/${key} cannot be read`;
   if (!isObjectUnreadable(error)) return `${failure}: ${errorMessage(error)}`;
   const answer = `${failure}: ${error.name}: ${error.message}`;
-  const remedy = remediesByS3Code.get(error.name);
+  const remedy = chooseRemedy(error.name, keyArn);
   return remedy === undefined ? answer : `${answer.replace(/\.?$/, ".")} Remedy: ${remedy}`;
 }
 

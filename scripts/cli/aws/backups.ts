@@ -10,11 +10,11 @@ import {
   type _Object,
 } from "@aws-sdk/client-s3";
 import { z } from "zod";
-import { describeFailedRead } from "../../../components/contract/util/unreadableObject.ts";
 import { bucketKeys } from "../../../components/contract/names/storage.ts";
 import { splitBackupKey } from "../../../components/contract/stored/backupKey.ts";
 import { parseSanitizedJson } from "../terminal/untrustedText.ts";
 import { UsageError } from "../terminal/errors.ts";
+import { explainFailedRead } from "./failedRead.ts";
 
 /** Size limit for a JSON object in the bucket; valid records and reports are much smaller. */
 const maxJsonObjectBytes = 2 ** 20;
@@ -56,9 +56,10 @@ export async function readJsonObject<T>(
   schema: z.ZodType<T>,
   versionId?: string,
 ): Promise<T | undefined> {
-  const get = new GetObjectCommand({ Bucket: bucket, Key: key, VersionId: versionId });
-  const { Body, ContentLength = 0 } = await client.send(get).catch((error: unknown) => {
-    throw new Error(describeFailedRead(bucket, key, error), { cause: error });
+  const object = { Bucket: bucket, Key: key, VersionId: versionId };
+  const get = new GetObjectCommand(object);
+  const { Body, ContentLength = 0 } = await client.send(get).catch(async (error: unknown) => {
+    throw await explainFailedRead(client, object, error);
   });
   const text = ContentLength > maxJsonObjectBytes ? "" : await Body?.transformToString();
   try {

@@ -1,6 +1,6 @@
 /** Reads the description that Pulumi has published, for commands that run without the state. */
 
-import { GetObjectCommand } from "@aws-sdk/client-s3";
+import { GetObjectCommand, NoSuchKey } from "@aws-sdk/client-s3";
 import {
   clusterDescriptionSchema,
   type ClusterDescription,
@@ -8,8 +8,10 @@ import {
 import { errorMessage } from "../../../components/contract/util/errorMessage.ts";
 import { bucketKeys } from "../../../components/contract/names/storage.ts";
 import { buildPhysicalNames, checkClusterName } from "../../../components/contract/names/names.ts";
+import { isKeySuspect } from "../../../components/contract/util/unreadableObject.ts";
 import type { ClusterStackOutputs, NamedOperator } from "../stack/outputs.ts";
 import { getClusterSelection } from "../stack/selection.ts";
+import { describeFromOption } from "../stack/suggestedCommands.ts";
 import {
   activateTargetCluster,
   describeTargetCluster,
@@ -20,6 +22,7 @@ import { progressReporter } from "../terminal/progress.ts";
 import { parseUnsanitizedJson } from "../terminal/untrustedText.ts";
 import { createS3Client } from "./bucketClient.ts";
 import { getAwsClientConfig, identifyCaller } from "./credentials.ts";
+import { explainFailedRead } from "./failedRead.ts";
 
 /** What S3's errors mean for someone who has named a cluster. */
 const remediesByS3Error = new Map([
@@ -35,20 +38,23 @@ const remediesByS3Error = new Map([
 ]);
 
 async function downloadDescription(target: TargetCluster): Promise<ClusterDescription> {
-  const request = new GetObjectCommand({
-    Bucket: target.bucket,
+  const object = {
+    Bucket: target.bucket ?? "",
     Key: bucketKeys.description,
     // Anyone can create a bucket with a free name, and the description pins the SSH host keys.
     ExpectedBucketOwner: target.account,
-  });
+  };
   const where = describeTargetCluster(target);
-  const { Body } = await createS3Client(getAwsClientConfig("patient", target))
-    .send(request)
-    .catch((error: unknown) => {
-      const remedy = remediesByS3Error.get(error instanceof Error ? error.name : "");
-      const fallback = "its description cannot be read";
-      throw new Error(`${where}: ${remedy ?? fallback} (${errorMessage(error)})`, { cause: error });
+  const client = createS3Client(getAwsClientConfig("patient", target));
+  const { Body } = await client.send(new GetObjectCommand(object)).catch(async (error: unknown) => {
+    const remedy = remediesByS3Error.get(error instanceof Error ? error.name : "");
+    const fallback = "its description cannot be read";
+    const answer = isKeySuspect(error) ? await explainFailedRead(client, object, error) : error;
+    const kept = error instanceof NoSuchKey ? describeFromOption(target.bucket) : "";
+    throw new Error(`${where}: ${remedy ?? fallback} (${errorMessage(answer)})${kept}`, {
+      cause: error,
     });
+  });
   const text = (await Body?.transformToString()) ?? "";
   try {
     return parseUnsanitizedJson(clusterDescriptionSchema, text);

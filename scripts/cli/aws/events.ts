@@ -60,6 +60,18 @@ async function listEventKeys(
   return keys;
 }
 
+/** Gives one line for each of S3's error codes, because an unusable key fails every object. */
+function summarizeFailures(failures: readonly unknown[]): string[] {
+  const byCode = Map.groupBy(failures, (error) =>
+    error instanceof Error && error.cause instanceof Error ? error.cause.name : error,
+  );
+  return [...byCode.values()].map(([first, ...more]) =>
+    more.length === 0
+      ? errorMessage(first)
+      : `${more.length + 1} objects fail alike: ${errorMessage(first)}`,
+  );
+}
+
 /**
  * Reads the events of all members, removed ones included. A compromised member can forge events
  * under its own name.
@@ -75,6 +87,7 @@ export async function readClusterEvents(
 ): Promise<ClusterEventListing> {
   const events: EventWithAuthor[] = [];
   const problems: string[] = [];
+  const failures = new Map<string, unknown>();
   const readAll = async (by: string): Promise<void> => {
     const listed = await listEventKeys(client, bucket, by, since, until);
     if (listed.length > eventReadLimits.read) {
@@ -92,12 +105,11 @@ export async function readClusterEvents(
             return undefined;
           })
         : undefined;
-    const failures = new Map<string, string>();
     const readVersions = async (key: string): Promise<(ClusterEvent[] | undefined)[]> =>
       Promise.all(
         (versions?.get(key) ?? [undefined]).map(async (id) =>
           readJsonObject(client, bucket, key, eventBatchSchema, id).catch((error: unknown) => {
-            failures.set(key, errorMessage(error));
+            failures.set(key, error);
             return undefined;
           }),
         ),
@@ -106,8 +118,9 @@ export async function readClusterEvents(
     for (const [place, batches] of objects.entries()) {
       const key = keys[place] ?? "";
       const { original, isOverwritten } = chooseOriginalEvents(batches);
-      if (batches.includes(undefined)) problems.push(failures.get(key) ?? `${key} cannot be read`);
-      else if (isOverwritten) problems.push(`${key} was overwritten; the original is shown`);
+      if (batches.includes(undefined)) {
+        if (!failures.has(key)) problems.push(`${key} cannot be read`);
+      } else if (isOverwritten) problems.push(`${key} was overwritten; the original is shown`);
       events.push(
         ...(original ?? [])
           .filter(({ at }) => at >= since && at <= until)
@@ -116,6 +129,7 @@ export async function readClusterEvents(
     }
   };
   await Promise.all(authors.map(readAll));
+  problems.push(...summarizeFailures([...failures.values()]));
   return { events: events.sort((a, b) => a.at - b.at || a.by.localeCompare(b.by)), problems };
 }
 

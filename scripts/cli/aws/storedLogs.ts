@@ -4,10 +4,11 @@ import { InvalidObjectState, paginateListObjectsV2 } from "@aws-sdk/client-s3";
 import { bucketKeys } from "../../../components/contract/names/storage.ts";
 import * as logs from "../../../components/contract/stored/memberLogs.ts";
 import { getHttpStatus } from "../../../components/contract/util/httpStatus.ts";
-import { describeFailedRead } from "../../../components/contract/util/unreadableObject.ts";
+import { isKeyUnusable } from "../../../components/contract/util/unreadableObject.ts";
 import type { LogObject } from "../terminal/logTimeline.ts";
 import { createS3Client } from "./bucketClient.ts";
 import { getAwsApiConfig, signInEarlyForMfa } from "./credentials.ts";
+import { explainFailedRead } from "./failedRead.ts";
 
 /** Fourteen days have about 20,000 objects. */
 const maxListedObjects = 100_000;
@@ -26,7 +27,9 @@ export async function listLogObjects(
       const object = await client.getObject({ Bucket, Key, Range });
       return (await object.Body?.transformToByteArray()) ?? Buffer.of();
     } catch (error) {
-      const failure = new Error(describeFailedRead(Bucket, Key, error), { cause: error });
+      const failure = await explainFailedRead(client, { Bucket, Key }, error);
+      // An unusable key has status 400 too, but concerns every object.
+      if (isKeyUnusable(error)) throw failure;
       const isBadObject = [400, 404, 416].includes(getHttpStatus(error) ?? 0);
       if (isBadObject || error instanceof InvalidObjectState) return failure;
       throw failure;

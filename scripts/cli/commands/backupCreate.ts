@@ -22,7 +22,7 @@ export async function runBackupCreateCommand({
 }: BackupCreateOptions): Promise<number> {
   if (!backupReasonPattern.test(reason)) {
     throw new UsageError(
-      `--reason ${reason}: expected one word of at most 32 letters that begins in lower case, such as beforeUpgrade`,
+      `--reason ${reason}: expected at most 32 letters, digits and hyphens, and no hyphen first, such as release-42`,
     );
   }
   const { stack, session } = await openCluster();

@@ -9,22 +9,28 @@ import {
   formatPercent,
   parseListedBackup,
   listBucketBackups,
-  parseBucketName,
   readRecordSummary,
 } from "../aws/backups.ts";
-import { createBucketClient } from "../aws/bucketClient.ts";
-import { requireBackupBucket, readStackOutputs } from "../stack/outputs.ts";
+import { createS3Client } from "../aws/bucketClient.ts";
+import { explainFailedRead } from "../aws/failedRead.ts";
+import { openBucket } from "../aws/namedBucket.ts";
+import { getClusterSelection } from "../stack/selection.ts";
 import { UsageError } from "../terminal/errors.ts";
 import { exitCodes, printResult, printJson, printProgress } from "../terminal/output.ts";
 import { withPartialFile } from "../terminal/partialFile.ts";
 import { progressReporter } from "../terminal/progress.ts";
 import { copyObjectParts } from "../../../components/contract/util/objectParts.ts";
-import { nameUnreadableObject } from "../../../components/contract/util/unreadableObject.ts";
+import { isObjectUnreadable } from "../../../components/contract/util/unreadableObject.ts";
 
 export interface BackupDownloadOptions {
   readonly output?: string | undefined;
   readonly from?: string | undefined;
   readonly json?: boolean | undefined;
+}
+
+function formatListCommand(): string {
+  const { bucket } = getClusterSelection();
+  return `\`etcd-cluster backup list${bucket === undefined ? "" : ` --from ${bucket}`}\``;
 }
 
 function assertFileIsNew(file: string): void {
@@ -40,13 +46,10 @@ export async function saveVerifiedBackup(
   onPart?: (bytes: number) => void,
 ): Promise<void> {
   assertFileIsNew(file);
+  const object = { Bucket: bucket, Key: key };
   await withPartialFile(file, async (partial) => {
     await pipeline(
-      copyObjectParts((range) =>
-        client
-          .send(new GetObjectCommand({ Bucket: bucket, Key: key, ...range }))
-          .catch(nameUnreadableObject(bucket, key)),
-      ),
+      copyObjectParts((range) => client.send(new GetObjectCommand({ ...object, ...range }))),
       async function* (parts: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
         for await (const part of parts) {
           onPart?.(part.length);
@@ -54,12 +57,14 @@ export async function saveVerifiedBackup(
         }
       },
       createWriteStream(partial, { flags: "r+", flush: true }),
-    );
+    ).catch(async (error: unknown) => {
+      throw isObjectUnreadable(error) ? await explainFailedRead(client, object, error) : error;
+    });
     const hash = createHash("sha256");
     await pipeline(createReadStream(partial), hash);
     if (!key.endsWith(`-${hash.digest("hex")}.db`)) {
       throw new Error(
-        `${key} is damaged: its hash is wrong. \`etcd-cluster backup list\` shows the others`,
+        `${key} is damaged: its hash is wrong. ${formatListCommand()} shows the others`,
       );
     }
     // Another download may have taken the name meanwhile.
@@ -74,18 +79,12 @@ export async function runBackupDownloadCommand(
   options: BackupDownloadOptions,
 ): Promise<number> {
   if (key !== undefined && parseListedBackup(key) === undefined) {
-    throw new UsageError(
-      `${key} is not a key of \`etcd-cluster backup list\`; --output names the file`,
-    );
+    throw new UsageError(`${key} is not a key of ${formatListCommand()}; --output names the file`);
   }
-  const stack = await readStackOutputs();
-  const bucket =
-    options.from === undefined ? requireBackupBucket(stack) : parseBucketName(options.from);
-  const client = await createBucketClient(bucket);
-  const backups = await listBucketBackups(
-    client,
-    bucket,
-    (await readRecordSummary(client, bucket)).generation,
+  const bucket = await openBucket(options.from);
+  const client = createS3Client();
+  const backups = await progressReporter.during(bucket, async () =>
+    listBucketBackups(client, bucket, (await readRecordSummary(client, bucket)).generation),
   );
   const backup = backups.find((each) => key === undefined || each.key === key);
   if (backup === undefined) throw new Error(`${bucket} has no backup ${key ?? "yet"}`);

@@ -3,6 +3,7 @@
 import { errorMessage } from "../../../components/contract/util/errorMessage.ts";
 import { createS3Client } from "../aws/bucketClient.ts";
 import { readClusterEvents, type EventWithAuthor } from "../aws/events.ts";
+import { openBucketWith } from "../aws/namedBucket.ts";
 import { readTerminations } from "../aws/terminations.ts";
 import {
   type StackMember,
@@ -18,6 +19,7 @@ import { parseTimeRangeOptions } from "../terminal/time.ts";
 export interface EventsCommandOptions {
   readonly since: string;
   readonly until?: string | undefined;
+  readonly from?: string | undefined;
   readonly json?: boolean | undefined;
 }
 
@@ -35,9 +37,28 @@ function describeRevisions(revisions: readonly number[] = []): string {
   return `, ${length === 1 ? "revision" : "revisions"} ${revisions.join(", ")}`;
 }
 
+interface EventSources {
+  readonly bucket: string;
+  /** The members whose Auto Scaling groups are asked. */
+  readonly members: readonly StackMember[];
+  /** Null if only the bucket is known. */
+  readonly cluster: string | null;
+}
+
+async function openEventSources(from: string | undefined): Promise<EventSources> {
+  if (from !== undefined)
+    return { bucket: await openBucketWith("events", from), members: [], cluster: null };
+  const stack = await readStackOutputs();
+  return {
+    bucket: requireBackupBucket(stack),
+    members: stack.members,
+    cluster: getClusterName(stack),
+  };
+}
+
 export async function runEventsCommand(options: EventsCommandOptions): Promise<number> {
   const { since, until } = parseTimeRangeOptions(options);
-  const stack = await readStackOutputs();
+  const { bucket, members, cluster } = await openEventSources(options.from);
   const failures = new Set<string>();
   const askAutoScaling = async (member: StackMember): Promise<EventWithAuthor[]> =>
     readTerminations(member, since, until).catch((error: unknown) => {
@@ -46,8 +67,8 @@ export async function runEventsCommand(options: EventsCommandOptions): Promise<n
     });
   const [stored, ...ended] = await progressReporter.during("reading the bucket", async () =>
     Promise.all([
-      readClusterEvents(createS3Client(), requireBackupBucket(stack), since, until),
-      ...stack.members.map(askAutoScaling),
+      readClusterEvents(createS3Client(), bucket, since, until),
+      ...members.map(askAutoScaling),
     ]),
   );
   const events = [...stored.events, ...ended.flat()].sort((a, b) => a.at - b.at);
@@ -62,9 +83,9 @@ export async function runEventsCommand(options: EventsCommandOptions): Promise<n
   ]);
   const emptyText =
     stored.problems.length === 0 ? "no events in this period" : "no events could be read";
-  if (options.json === true) printJson({ cluster: getClusterName(stack), ...found });
+  if (options.json === true) printJson({ cluster, ...found });
   else
     printResult(rows.length === 0 ? emptyText : formatTable(["TIME", "BY", "KIND", "EVENT"], rows));
   for (const problem of found.problems) printProgress(`INCOMPLETE: ${problem}`);
-  return exitCodes.ok;
+  return stored.events.length === 0 && stored.problems.length > 0 ? exitCodes.failed : exitCodes.ok;
 }

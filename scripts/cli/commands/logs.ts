@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { setFlagsFromString } from "node:v8";
 import { encodeRemoteCommand, journalArgv } from "../../../components/contract/api/agentWire.ts";
+import { allMemberNames } from "../../../components/contract/names/storage.ts";
 import * as logs from "../../../components/contract/stored/memberLogs.ts";
 import { errorMessage } from "../../../components/contract/util/errorMessage.ts";
 import { UsageError } from "../terminal/errors.ts";
@@ -47,6 +48,7 @@ export interface LogsCommandOptions {
   readonly until?: string | undefined;
   readonly unit?: string | undefined;
   readonly follow: boolean;
+  readonly from?: string | undefined;
 }
 
 /** Builds journalctl's `--since` and `--until`. A `--since` in another form is passed on. */
@@ -78,49 +80,75 @@ async function surveyJournal(file: string): Promise<{ count: number; firstAt: nu
   return { count, firstAt };
 }
 
-/** Prints the stored logs, or a note why not. Returns whether the bucket has any for the period. */
+/** Prints the stored logs. Returns whether the bucket has any for the period. */
 async function printStoredLogs(bucket: string, member: string, query: LogQuery): Promise<boolean> {
   // By default, V8 lets the garbage of a day of large uploads grow to over 400 MiB.
   setFlagsFromString("--optimize-for-size");
-  try {
+  const objects = await progressReporter.during("reading the bucket", async () => {
     const { listLogObjects } = await import("../aws/storedLogs.ts");
-    const objects = await listLogObjects(bucket, member, query);
-    await streamResult(formatStoredLogs(objects, query));
-    const end = Math.min(objects.at(-1)?.until ?? 0, query.until);
-    const age = formatTimeAgo(end, Date.now());
-    if (end === 0 && query.live?.hasLines !== true)
-      printProgress(`the bucket has no logs of ${member} for this period`);
-    else if (query.live === undefined)
-      printProgress(`without ${member}'s journal, these are the stored logs; they end ${age}`);
-    return end > 0;
-  } catch (error) {
-    printProgress(`stored logs, such as earlier machines', are left out: ${errorMessage(error)}`);
-    return false;
-  }
+    const listed = await listLogObjects(bucket, member, query);
+    await streamResult(formatStoredLogs(listed, query));
+    return listed;
+  });
+  const end = Math.min(objects.at(-1)?.until ?? 0, query.until);
+  const age = formatTimeAgo(end, Date.now());
+  if (end === 0 && query.live?.hasLines !== true)
+    printProgress(`the bucket has no logs of ${member} for this period`);
+  else if (query.live === undefined)
+    printProgress(`without ${member}'s journal, these are the stored logs; they end ${age}`);
+  return end > 0;
+}
+
+function noteLeftOutLogs(error: unknown): false {
+  printProgress(`stored logs, such as earlier machines', are left out: ${errorMessage(error)}`);
+  return false;
+}
+
+/** Throws for a `--since` that only journalctl understands. */
+function buildLogQuery(values: LogsCommandOptions): LogQuery {
+  return {
+    since: values.since === undefined ? 0 : parseTimeOption("--since", values.since),
+    until: Math.min(processStartedAt, parseTimeOption("--until", values.until ?? "now")) + 1,
+    units: parseUnitAliases(values.unit),
+    maxLines: values.lines === "all" ? Infinity : Number(values.lines),
+  };
+}
+
+async function printLogsFromBucket(from: string, member: string, query: LogQuery): Promise<number> {
+  const name = member.toLowerCase();
+  if (!allMemberNames.includes(name))
+    throw new UsageError(`${member}: with --from, name one of ${allMemberNames.join(", ")}`);
+  const { openBucketWith } = await import("../aws/namedBucket.ts");
+  const hasLogs = await printStoredLogs(await openBucketWith("logs", from), name, query);
+  return hasLogs ? exitCodes.ok : exitCodes.failed;
 }
 
 export async function runLogsCommand(member: string, values: LogsCommandOptions): Promise<number> {
   if (!/^([1-9]\d{0,6}|all)$/.test(values.lines)) {
     throw new UsageError(`--lines ${values.lines} is neither a number nor "all"`);
   }
+  const { from, since = "now" } = values;
+  const isJournalOnly = from === undefined && resolveTimeAt(since, processStartedAt) === undefined;
+  const query = buildLogQuery(isJournalOnly ? { ...values, since: undefined } : values);
   const period = buildJournalTimeFlags(values);
-  const units = parseUnitAliases(values.unit);
+  if (from !== undefined) return printLogsFromBucket(from, member, query);
+  const { until, units, maxLines } = query;
   const stack = await readStackOutputs();
-  const since = values.since === undefined ? 0 : resolveTimeAt(values.since, processStartedAt);
-  const until = Math.min(processStartedAt, parseTimeOption("--until", values.until ?? "now")) + 1;
-  const bucket = values.follow || since === undefined ? undefined : stack.backupBucket;
-  const maxLines = values.lines === "all" ? Infinity : Number(values.lines);
+  const bucket = values.follow || isJournalOnly ? undefined : stack.backupBucket;
   const printStored = async (name: string, changes?: Partial<LogQuery>): Promise<boolean> =>
     bucket !== undefined &&
-    progressReporter.during("reading the bucket", async () =>
-      printStoredLogs(bucket, name, { since: since ?? 0, until, units, maxLines, ...changes }),
-    );
-  const needsSsh = hasSshAccess(stack) || member.toLowerCase() === "leader";
+    printStoredLogs(bucket, name, { ...query, ...changes }).catch(noteLeftOutLogs);
+  // A member that was removed has no machine, but its stored logs stay until they expire.
+  const typed = member.toLowerCase();
+  const isRemoved =
+    allMemberNames.includes(typed) && !stack.members.some(({ name }) => name === typed);
+  if (isRemoved && (await printStored(typed))) return exitCodes.ok;
+  const needsSsh = hasSshAccess(stack) || typed === "leader";
   if (!needsSsh && (await printStored(requireMember(stack, member).name))) return exitCodes.ok;
 
   const session = new SshSession(stack, units.includes("kernel") ? "admin" : "viewer");
   const name = await resolveMemberOrLeader(session, stack, member);
-  if (name !== member.toLowerCase()) printProgress(`${name} is the leader`);
+  if (name !== typed) printProgress(`${name} is the leader`);
   const flags = [`--lines=${values.lines}`, ...buildJournalUnitFlags(units), ...period];
   const argv = [...journalArgv, ...flags, ...(values.follow ? ["--follow"] : [])];
   const command = encodeRemoteCommand(argv, { root: true });

@@ -2,6 +2,7 @@
 
 import { InvalidArgumentError, Option, type Command } from "commander";
 import { UsageError } from "../terminal/errors.ts";
+import { printProgress } from "../terminal/output.ts";
 import type { CommandSpec } from "../run/runCommand.ts";
 import type { ClusterSelection } from "../stack/context.ts";
 
@@ -18,6 +19,8 @@ export interface CommandHelp {
   readonly printsTarget?: true;
   /** The command reads or changes Pulumi's state, so the cluster's description is not enough. */
   readonly needsState?: true;
+  /** With `--from`, the command reads only that bucket: it needs no cluster, and is not recorded. */
+  readonly readsBucketAlone?: true;
 }
 
 /** The examples of each command, for the reference page. */
@@ -82,8 +85,19 @@ export function defineClusterCommand(parent: Command, name: string, texts: Comma
   return command;
 }
 
+/** Options that select a cluster are not refused, because an alias may add them to every command. */
+function selectBucketAlone(bucket: string, given: ClusterSelection): ClusterSelection {
+  if ((given.stack ?? given.cwd ?? given.cluster ?? given.operator ?? given.jumpHost) !== undefined)
+    printProgress(
+      "--from reads only that bucket, with this shell's credentials: no cluster is used",
+    );
+  return { bucket, region: given.region };
+}
+
 function buildCommandSpec(command: Command, texts: CommandHelp): CommandSpec {
-  const [selection, words] = [readClusterOptions(command), formatCommandForEvent(command)];
+  const [given, words] = [readClusterOptions(command), formatCommandForEvent(command)];
+  const bucket = texts.readsBucketAlone && command.opts<{ from?: string }>().from;
+  const selection = bucket === undefined ? given : selectBucketAlone(bucket, given);
   if (texts.needsState && selection.region !== undefined) {
     throw new UsageError(
       `${words} needs Pulumi's state: run it without --region, in the folder of the cluster's Pulumi program`,
@@ -96,7 +110,7 @@ function buildCommandSpec(command: Command, texts: CommandHelp): CommandSpec {
     words: values ? `${words} --values` : words,
     asks,
     isCheck: check,
-    isReadOnly: texts.readOnly === true && !values,
+    isReadOnly: bucket !== undefined || (texts.readOnly === true && !values),
     printsTarget: texts.printsTarget ?? asks,
   };
 }
@@ -116,6 +130,10 @@ export function withExitCode<Args extends unknown[]>(
 }
 
 export const createJsonOption = (): Option => new Option("--json", "print the result as JSON");
+
+/** For a command with `readsBucketAlone`. */
+export const createFromOption = (what: string): Option =>
+  new Option("--from <bucket>", `read only this bucket, with your shell's credentials: ${what}`);
 
 export const createTimeOption = (flag: string, meaning: string): Option =>
   new Option(`${flag} <time>`, `${meaning}, such as 2026-12-17T15:03Z, 1h30m or '10 minutes ago'`);

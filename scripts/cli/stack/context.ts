@@ -19,6 +19,8 @@ export interface ClusterSelection {
   readonly bastionUser?: string | undefined;
   /** A machine of the user's that takes the bastion's place. */
   readonly jumpHost?: string | undefined;
+  /** The `--from` of a command that then reads only this bucket, and no cluster. */
+  readonly bucket?: string | undefined;
 }
 
 export const assumeRoleSchema = z.object({

@@ -15,6 +15,7 @@ import {
   type ClusterStateResources,
 } from "./stateOutputs.ts";
 import { operatorUserName } from "../../../components/contract/access/accessControl.ts";
+import { describeFromOption } from "./suggestedCommands.ts";
 import { deriveTargetCluster, activateTargetCluster } from "./target.ts";
 import { commandContext } from "./context.ts";
 import {
@@ -91,7 +92,9 @@ export function findClustersByName(
     const components = named.map((each) => listAcceptedClusterNames(each)[1]).join(", ");
     throw new Error(`several clusters are called ${name}: give --cluster one of ${components}`);
   }
-  throw new Error(`--cluster ${name}: the stack has ${formatClusterNames(all) || "no cluster"}`);
+  throw new Error(
+    `--cluster ${name}: the stack has ${formatClusterNames(all) || "no cluster"}${describeFromOption()}`,
+  );
 }
 
 /** Reads the selected cluster's resources from the state, without calling AWS. */
@@ -192,7 +195,7 @@ export function parseStackOutputs(outputs: unknown): ClusterStackOutputs {
   // Print only the outputs' names: zod's own message might quote a secret value.
   const missing = [...new Set(derived.error.issues.map(({ path }) => String(path[0])))].join(", ");
   throw new Error(
-    `the stack has no cluster yet (missing: ${missing}): run \`pulumi up\` first, or select another stack`,
+    `the stack has no cluster yet (missing: ${missing}): run \`pulumi up\` first, or select another stack${describeFromOption()}`,
   );
 }
 

@@ -5,6 +5,7 @@ import { execa } from "execa";
 import { progressReporter } from "../terminal/progress.ts";
 import { commandContext } from "./context.ts";
 import { getClusterSelection } from "./selection.ts";
+import { describeFromOption } from "./suggestedCommands.ts";
 
 export function getPulumiProgramFolder(): string {
   return resolve(commandContext.selection.cwd ?? ".");
@@ -26,8 +27,7 @@ export async function runPulumi(...args: readonly string[]): Promise<string> {
     }),
   );
   if (result.exitCode === 0) return result.stdout;
-  const withoutState =
-    "\nMost commands also work without the state, with --cluster NAME --region R.";
+  const withoutState = `\nMost commands also work without the state, with --cluster NAME --region R.${describeFromOption()}`;
   if (result.code === "ENOENT")
     throw new Error(`the Pulumi CLI is not on this machine's PATH${withoutState}`);
   // `refresh` prints its diagnostics on standard output, where other commands print secrets.
@@ -37,7 +37,7 @@ export async function runPulumi(...args: readonly string[]): Promise<string> {
   // Pulumi also reports "no stack selected" when PULUMI_STACK names a stack that does not exist.
   if (stack !== undefined && output.includes("no stack selected")) {
     throw new Error(
-      `${name}: ${output}\nThere is no stack ${stack}: \`pulumi stack ls\` lists this project's stacks`,
+      `${name}: ${output}\nThere is no stack ${stack}: \`pulumi stack ls\` lists this project's stacks${describeFromOption()}`,
     );
   }
   const hint = /no Pulumi\.yaml|no stack (named|selected)|no project file/i.test(output)

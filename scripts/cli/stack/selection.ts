@@ -15,7 +15,7 @@ function checkDescriptionSelection(options: ClusterSelection): string | undefine
     return operator === undefined ? undefined : "--operator needs --cluster NAME and --region R";
   if (!/^[a-z]+(-[a-z]+)+-\d+$/.test(region))
     return `--region ${region}: expected an AWS region, such as eu-central-1`;
-  if (cluster === undefined) return "--region needs --cluster NAME";
+  if ((cluster ?? options.bucket) === undefined) return "--region needs --cluster NAME";
   if (options.jumpHost !== undefined && operator === undefined)
     return "--jump-host with --region needs --operator NAME";
   if ((cwd ?? stack) !== undefined)

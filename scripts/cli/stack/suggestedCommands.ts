@@ -30,6 +30,11 @@ export function formatCliCommand(...words: readonly string[]): string {
   return quoteShellWords(["etcd-cluster", ...words.slice(0, end), ...options, ...words.slice(end)]);
 }
 
+/** A line for the refusals that a destroyed cluster can cause. */
+export function describeFromOption(bucket = "CLUSTER-ACCOUNT-REGION"): string {
+  return `\nIf the cluster was destroyed and its bucket kept, \`backup list\`, \`backup download\`, \`logs\` and \`events\` work with --from ${bucket}`;
+}
+
 /** Formats a `pulumi` command for the selected stack, ready to paste into a shell. */
 export function formatPulumiCommand(...words: readonly string[]): string {
   const { cwd, stack } = getClusterSelection();

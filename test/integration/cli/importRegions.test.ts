@@ -15,7 +15,6 @@ import {
   findImportObjects,
 } from "../../../scripts/cli/recovery/otherCluster.ts";
 import { commandContext } from "../../../scripts/cli/stack/context.ts";
-import type { ClusterStackOutputs } from "../../../scripts/cli/stack/outputs.ts";
 import { createRoleSession } from "../../support/lab/deployRoles.ts";
 import { createAwsClients, startTestLab } from "../../support/lab/frontSupport.ts";
 import { allRepetitions } from "../../support/repetitions.ts";
@@ -105,7 +104,7 @@ for (const [fromRegion, toRegion] of [
     await t.test("a backup above 5 GB passes through this machine", () => importBackup(6e9));
 
     await t.test("its backups are listed and downloaded", async () => {
-      commandContext.readCluster = () => Promise.resolve({} as ClusterStackOutputs);
+      commandContext.selection = { region: toRegion };
       const output = join(lab.folder, from);
       assert.equal(await runBackupListCommand(from, false), 0);
       assert.equal(await runBackupDownloadCommand(undefined, { from, output }), 0);

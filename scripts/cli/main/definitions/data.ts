@@ -12,6 +12,7 @@ import { confirmByClusterName } from "../../stack/confirmation.ts";
 import { progressReporter } from "../../terminal/progress.ts";
 import {
   createConfirmOption,
+  createFromOption,
   defineCommand,
   defineClusterCommand,
   withExitCode,
@@ -166,10 +167,10 @@ function addBackupCommands(parent: Command): void {
   defineClusterCommand(parent, "create", {
     summary: "take a backup now",
     description: "Takes a backup, verifies it before and after the upload, and prints its key.",
-    examples: ["backup create --reason beforeUpgrade"],
+    examples: ["backup create --reason release-42"],
   })
     .option("--member <member>", "the member that takes the backup (default: the leader)")
-    .option("--reason <word>", "a label that is stored with the backup", "asked")
+    .option("--reason <word>", "a label for `backup list`: letters, digits and hyphens", "asked")
     .addOption(createJsonOption())
     .action(
       withExitCode(async (options: BackupCreateOptions) =>
@@ -179,11 +180,13 @@ function addBackupCommands(parent: Command): void {
 
   defineClusterCommand(parent, "list", {
     readOnly: true,
+    readsBucketAlone: true,
     summary: "list the backups, newest first",
-    description: "Lists the backups in the bucket, newest first. Needs no SSH.",
-    examples: ["backup list"],
+    description:
+      "Lists the backups in the bucket, newest first, with the reason for each. The reason is ? if your credentials may not read backups, and - for an imported backup; in --json it is then absent, or null. Needs no SSH.",
+    examples: ["backup list", "backup list --from etcd-old-123456789012-eu-central-1"],
   })
-    .option("--from <bucket>", "read another cluster's bucket")
+    .addOption(createFromOption("any cluster's, even a destroyed one's, or a copy"))
     .addOption(createJsonOption())
     .action(
       withExitCode(async (options: CommonCliOptions & { from?: string }) => {
@@ -193,13 +196,14 @@ function addBackupCommands(parent: Command): void {
     );
 
   defineClusterCommand(parent, "download [key]", {
+    readsBucketAlone: true,
     summary: "download a backup to a local file",
     description:
       "Downloads the newest backup, or the one with a key of `backup list`, verifies its hash, and prints the file's name. The file is an etcd snapshot with all keys and values, for `etcdutl snapshot restore`. `etcd-cluster runbook read-a-backup-locally` shows how to read it, also with access control. Needs no SSH.",
     examples: ["backup download", "backup download --output prod.db"],
   })
     .option("-o, --output <file>", "the file to create (default: etcd-backup-<time>.db)")
-    .option("--from <bucket>", "read another cluster's bucket")
+    .addOption(createFromOption("any cluster's, even a destroyed one's, or a copy"))
     .addOption(createJsonOption())
     .action(
       withExitCode(async (key: string | undefined, options: BackupDownloadOptions) =>

@@ -7,6 +7,7 @@ import type { UsageCommandOptions } from "../../commands/usage.ts";
 import {
   defineClusterCommand,
   withExitCode,
+  createFromOption,
   createJsonOption,
   createTimeOption,
   createTimeoutOption,
@@ -92,6 +93,7 @@ export function addInspectCommands(program: Command): void {
 
   defineClusterCommand(program, "events", {
     readOnly: true,
+    readsBucketAlone: true,
     summary: "list the cluster's events",
     description:
       "Lists elections, why an agent moved the leader, defragmentations, waits, why a machine ended, roll calls, restores, etcd's alarms, changes, and who ran which command, oldest first. It reads the bucket and Auto Scaling's history, so it needs neither SSH nor a running member. Events are kept for 90 days.",
@@ -99,6 +101,7 @@ export function addInspectCommands(program: Command): void {
   })
     .addOption(createTimeOption("--since", "start of the period").default("24h"))
     .addOption(createTimeOption("--until", "end of the period"))
+    .addOption(createFromOption("any cluster's, even a destroyed one's"))
     .addOption(createJsonOption())
     .action(
       withExitCode(async (options: EventsCommandOptions) =>
@@ -141,9 +144,10 @@ export function addInspectCommands(program: Command): void {
 
   defineClusterCommand(program, "logs <member>", {
     readOnly: true,
+    readsBucketAlone: true,
     summary: "show a member's logs, also those of its earlier machines",
     description:
-      "Shows a member's journal: etcd, the agent, its upkeep (backups and drills), the volume, the first boot. Older lines come from the bucket, which keeps them for 14 days; without SSH, all lines do. `leader` stands for the current leader.",
+      "Shows a member's journal: etcd, the agent, its upkeep (backups and drills), the volume, the first boot. Older lines come from the bucket, which keeps them for 14 days; without SSH, or for a removed member, all lines do. `leader` stands for the current leader.",
     examples: ["logs m1", "logs leader --unit agent", "logs m2 --since 15m --follow"],
   })
     .option(
@@ -155,6 +159,7 @@ export function addInspectCommands(program: Command): void {
     .addOption(createTimeOption("--since", "start of the period"))
     .addOption(createTimeOption("--until", "end of the period"))
     .option("-f, --follow", "keep showing new lines; reads only the machine's journal", false)
+    .addOption(createFromOption("any cluster's, even a destroyed one's").conflicts("follow"))
     .action(
       withExitCode(async (member: string, options: LogsCommandOptions) =>
         (await import("../../commands/logs.ts")).runLogsCommand(member, options),

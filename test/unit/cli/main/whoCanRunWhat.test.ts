@@ -43,6 +43,7 @@ const loginByRole: Record<string, string> = { viewer: "--operator vic", admin: "
 
 const hash = createHash("sha256").update("data").digest("hex");
 const one = "1".padStart(16, "0");
+const backupKey = `backups/m1/g000001-t0000000001-i${one}-r${one}-20260101T000000Z-${hash}.db`;
 const logName = { since: 1000, until: 2000, instanceId: "i-1", units: ["etcd"] };
 const objects: Record<string, string | Buffer> = {
   "description.json": JSON.stringify(description),
@@ -53,7 +54,7 @@ const objects: Record<string, string | Buffer> = {
   }),
   "events/m1/1.json": "[]",
   [buildLogKey("m1", logName)]: gzipSync("1500 etcd a stored line\n"),
-  [`backups/m1/g000001-t0000000001-i${one}-r${one}-20260101T000000Z-${hash}.db`]: "data",
+  [backupKey]: "data",
 };
 const parseObjectKey = (url: string): string =>
   decodeURIComponent(/^\/[^/]+\/([^?]*)/.exec(url)?.[1] ?? "");
@@ -148,7 +149,10 @@ for (const [, cell = "", policy = "", role = ""] of rows) {
       }
       // `logs` tries the stored logs with any policy, and goes on if it is denied.
       const storedLog = { action: "s3:GetObject", object: buildLogKey("m1", logName) };
-      assert.deepEqual(denied, command === "logs" && role === "viewer" ? [storedLog] : []);
+      const tried = command === "logs" && role === "viewer" ? [storedLog] : [];
+      // So does `backup list` with the first backup's reason.
+      if (command === "backup list") tried.push({ action: "s3:GetObject", object: backupKey });
+      assert.deepEqual(denied, tried);
     });
   }
 }
