@@ -40,7 +40,7 @@ async function openNamedBucket(from: string): Promise<string> {
   await progressReporter.during(`looking for ${bucket}`, async () => {
     await identifyCaller().catch((error: unknown) => {
       throw new Error(
-        `${errorMessage(error)}\n--from uses this shell's credentials, not a stack's, and signs in at ${target.region ?? ""}: check AWS_PROFILE`,
+        `${errorMessage(error)}\n--from uses this shell's credentials, not a stack's, and signs in at ${target.region ?? ""}: check AWS_PROFILE, and --region if the bucket's name has none`,
         { cause: error },
       );
     });

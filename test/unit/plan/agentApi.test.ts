@@ -18,6 +18,7 @@ it("the agent reads the options that a caller has given", () => {
 it.each([
   [[], "--reason is missing"],
   [["--reason", "two words"], "--reason two words is not an option of this command"],
+  [["--reason", "-a"], "--reason -a is not an option of this command"],
   [["--reason", "a", "--reason", "b"], "--reason b is not an option of this command"],
   [["--constructor", "a"], "--constructor a is not an option of this command"],
 ])("the agent refuses backup %j", (args, message) => {

@@ -203,7 +203,7 @@ describe("upkeep", { timeout: scaleDeadline(600_000) }, () => {
       follower,
       "backup",
       "--reason",
-      "asked",
+      "release-42",
     );
     assert.equal(exitCode, 0, stderr);
     const { key, revision } = JSON.parse(stdout) as { key: string; revision: number };
@@ -211,7 +211,7 @@ describe("upkeep", { timeout: scaleDeadline(600_000) }, () => {
     assert.match(key, new RegExp(`^backups/${follower}/`));
     // The word, and whatever was before.
     assert.equal(revision, 22);
-    assert.equal(cloud.objectMetadata.get(key)?.["reason"], "asked");
+    assert.equal(cloud.objectMetadata.get(key)?.["reason"], "release-42");
   });
 
   it("finds a flipped byte in the newest backup, and proves the next older one", async () => {

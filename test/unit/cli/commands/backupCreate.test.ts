@@ -21,6 +21,14 @@ describe("backup", () => {
     const stdout = `${JSON.stringify(taken)}\n`;
     assert.deepEqual(await takeBackup(stdout), taken);
   });
+  test("a reason that an agent of 0.5.0 refuses is not blamed on the user", async () => {
+    const stderr = "--reason release-42 is not an option of this command\nusage: etcd-agent\n";
+    const session = { run: () => ({ ...outcome, code: 2, stderr }) };
+    await assert.rejects(takeBackupOnMember(session as never, "m1", "release-42"), {
+      message:
+        "m1: its agent is of an earlier release: run `pulumi up` first (--reason release-42 is not an option of this command)",
+    });
+  });
   test("anything else is not printed as a key", async () => {
     for (const stdout of ["", "{}", JSON.stringify({ ...taken, key: "backups/m1/a\u001b[2J" })]) {
       await assert.rejects(takeBackup(stdout), /cannot be read/);

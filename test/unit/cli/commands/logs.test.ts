@@ -142,6 +142,19 @@ test("without SSH, the bucket's lines are shown with their age; without those to
   });
 });
 
+test("a removed member's stored logs are shown, and a member that never was is refused", async () => {
+  const name = { since: ms(0), until: ms(60), instanceId: old, units: ["etcd"] };
+  objects.set(buildLogKey("m3", name), gzipSync(`${ms(10)} etcd host line 10\n`));
+  const { code, lines } = await run(`logs M3 --until ${time(30)}`);
+  assert.deepEqual([code, lines], [0, [machine(old), shown(10)]]);
+  assert.deepEqual(await run("logs m2"), {
+    code: 1,
+    lines: [""],
+    stderr:
+      "the bucket has no logs of m2 for this period\netcd-cluster: there is no member m2; the cluster has m1",
+  });
+});
+
 test("a member that fails after the login counts as not reached", async () => {
   for (const code of [1, 255]) {
     shell.program("ssh", `: > "$ETCD_LOGGED_IN"; exit ${code}`);

@@ -38,7 +38,7 @@ test("an empty state has no cluster", () => {
   assert.throws(() => selectClusterOutputs({ deployment: {} }, undefined), /has no cluster yet/);
   assert.throws(
     () => selectClusterOutputs({ deployment: {} }, "dev"),
-    /^Error: --cluster dev: the stack has no cluster$/,
+    /^Error: --cluster dev: the stack has no cluster\nIf the cluster was destroyed .* --from /,
   );
 });
 

@@ -244,7 +244,7 @@ test("a stack that does not exist is named", async () => {
   enter({});
   await assert.rejects(typed("status -s none"), {
     message:
-      "pulumi stack export: error: no stack selected\nThere is no stack none: `pulumi stack ls` lists this project's stacks",
+      /^pulumi stack export: error: no stack selected\nThere is no stack none: `pulumi stack ls` lists this project's stacks\nIf the cluster was destroyed .* --from CLUSTER-ACCOUNT-REGION$/,
   });
 });
 
