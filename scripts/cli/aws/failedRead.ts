@@ -7,8 +7,8 @@ import {
 } from "../../../components/contract/util/unreadableObject.ts";
 
 /**
- * S3 may answer for a deleted or denied key with a bare AccessDenied, as for a denied object. A HEAD
- * request tells them apart: it needs the right to the object but not its key, and names that key.
+ * S3 may answer for a deleted or denied key with a bare AccessDenied, as for a denied object. A
+ * HEAD request tells them apart: it needs the right to the object but not its key, which it names.
  */
 export async function explainFailedRead(
   client: S3Client,

@@ -19,7 +19,7 @@ export interface CommandHelp {
   readonly printsTarget?: true;
   /** The command reads or changes Pulumi's state, so the cluster's description is not enough. */
   readonly needsState?: true;
-  /** With `--from`, the command reads only that bucket: it needs no cluster, and is not recorded. */
+  /** With `--from`, the command reads only that bucket, needs no cluster, and is not recorded. */
   readonly readsBucketAlone?: true;
 }
 
@@ -85,7 +85,7 @@ export function defineClusterCommand(parent: Command, name: string, texts: Comma
   return command;
 }
 
-/** Options that select a cluster are not refused, because an alias may add them to every command. */
+/** Options that select a cluster are not refused: an alias may add them to every command. */
 function selectBucketAlone(bucket: string, given: ClusterSelection): ClusterSelection {
   if ((given.stack ?? given.cwd ?? given.cluster ?? given.operator ?? given.jumpHost) !== undefined)
     printProgress(
