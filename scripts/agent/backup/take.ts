@@ -9,8 +9,9 @@ import {
 import { backupReasonPattern } from "../../../components/contract/api/agentApi.ts";
 import { buildBackupKey } from "../../../components/contract/stored/backupKey.ts";
 import { rewriteRecordForReplication } from "../adapters/aws/recordStore.ts";
+import { MalformedDatabase } from "../adapters/datadir/bbolt.ts";
 import { checkDatabase, readDatabase, type DatabaseFacts } from "../adapters/datadir/database.ts";
-import { verifySnapshotHash } from "../adapters/datadir/snapshotFile.ts";
+import { eraseFreePages, verifySnapshotHash } from "../adapters/datadir/snapshotFile.ts";
 import { withEtcdClient, type EtcdEndpoint } from "../adapters/etcd/client.ts";
 import { saveSnapshot } from "../adapters/etcd/snapshot.ts";
 import { loadApprovedState, type Machine } from "../adapters/machine/desiredState.ts";
@@ -88,16 +89,22 @@ async function snapshotAndUpload(machine: Machine, reason: string): Promise<Back
       const file = join(folder, "snapshot.db");
       await ensureHashableRevision(etcd);
       await withFailpoints("backup:snapshot", () => saveSnapshot(config.address, file));
-      const sha256 = await verifySnapshotHash(file);
+      const received = await verifySnapshotHash(file);
       const facts = await readDatabase(file);
-      const backup = describeSnapshotAsBackup(machine.member, marker, facts, sha256);
+      const takenAt = Date.now();
       // The hashes come before the checks, which take minutes, to beat the next compactions.
-      const votes = await collectSnapshotVotes(etcd, BigInt(backup.revision)).catch(
+      const votes = await collectSnapshotVotes(etcd, facts.revision ?? 1n).catch(
         (error: unknown) => {
           logLine(`cannot ask the members for their hashes: ${describeError(error)}`);
           return { voters: 0, votes: [] };
         },
       );
+      const sha256 = await eraseFreePages(file).catch((error: unknown) => {
+        // The check of the pages judges such a file.
+        if (error instanceof MalformedDatabase) return received;
+        throw error;
+      });
+      const backup = describeSnapshotAsBackup(machine.member, marker, facts, sha256, takenAt);
       const doubt = await checkSnapshotPages(etcd, file);
       const keys = await compareSnapshotWithMembers({ etcd, config, backup, file }, votes);
       const metadata = {
@@ -159,12 +166,13 @@ export function describeSnapshotAsBackup(
   { generation }: Pick<VolumeMarker, "generation">,
   { term, consistentIndex, revision = 1n }: DatabaseFacts,
   sha256: string,
+  takenAt = Date.now(),
 ): BackupInfo {
   const backup = {
     member,
     rank: { generation, term: Number(term), index: Number(consistentIndex) },
     revision: Number(revision),
-    takenAt: Date.now(),
+    takenAt,
     sha256,
   };
   const parsed = parseBackupKey(buildBackupKey(backup));

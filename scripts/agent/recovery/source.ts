@@ -1,6 +1,6 @@
 /** Makes a generation's source snapshot: uploads it, reads it back and test-restores it. */
 
-import { randomBytes } from "node:crypto";
+import { createHmac, randomBytes } from "node:crypto";
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
 
@@ -24,6 +24,7 @@ import { buildPeerUrl } from "../cluster/memberList.ts";
 import type { ClusterRecord, StoredGenerationSource } from "../cluster/record.ts";
 import type { NextGenerationSource } from "../cluster/recordChanges.ts";
 import type { GenerationSource } from "../decisions/facts.ts";
+import { maxPreparedSourceAgeMs } from "../decisions/backup/copyExpiry.ts";
 import { computeRevisionBump, type RevisionEvidence } from "../decisions/recovery/revisionBump.ts";
 import type { ActionContext } from "./context.ts";
 import type { SnapshotFile } from "../archive/newestSnapshot.ts";
@@ -84,7 +85,7 @@ export async function makeSourceFromBucket(
   source: Extract<GenerationSource, { kind: "backup" | "named" }>,
   folder: string,
 ): Promise<VerifiedSource | undefined> {
-  if (source.kind === "named") return verifyUploadedSource(context, source, folder);
+  if (source.kind === "named") return copyEarlierSource(context, source, folder);
   return source.upTo === undefined && source.cut === undefined
     ? makeSourceFromBackup(context, source.backup, folder)
     : makeSourceFromArchive(context, source, folder);
@@ -178,17 +179,27 @@ export async function uploadAndVerifySource(
   return mismatch ? { ...source, replayMismatch: describeReplayMismatch(mismatch) } : source;
 }
 
+const sourceKeySecret = randomBytes(32);
+
 /**
- * Uploads a source and reads it back. Returns its key, which is random: under a known name there
- * could be another member's forgery, or an earlier source that is about to expire.
+ * No one can foresee the key: under a known name there could be another member's forgery, or an
+ * earlier source that is about to expire. For some hours this process gets the same key again, so
+ * that a recovery which keeps failing does not fill the bucket.
  */
+function buildSourceKey(sha256: string): string {
+  const period = Math.floor(Date.now() / maxPreparedSourceAgeMs);
+  const digits = createHmac("sha256", sourceKeySecret).update(`${period} ${sha256}`).digest("hex");
+  return bucketKeys.source(digits);
+}
+
+/** Uploads a source, and returns its key once it is read back. */
 export async function uploadSource(
   { machine: { bucket } }: Pick<ActionContext, "machine">,
   file: string,
   sha256: string,
   metadata: AccessMetadata = {},
 ): Promise<string> {
-  const key = bucketKeys.source(randomBytes(32).toString("hex"));
+  const key = buildSourceKey(sha256);
   await withFailpoints("propose:upload", () =>
     runRecoveryStep("uploading the data", (onProgress) =>
       bucket.upload(key, file, { sha256, metadata, onProgress }),
@@ -204,22 +215,21 @@ export async function uploadSource(
   return key;
 }
 
-async function verifyUploadedSource(
+/** An earlier source is uploaded again, because it may be tagged for expiry already. */
+async function copyEarlierSource(
   context: SourceContext,
   { key, sha256, rank }: StoredGenerationSource,
   folder: string,
 ): Promise<VerifiedSource> {
+  const { bucket } = context.machine;
   const file = join(folder, "fetched.db");
-  await withFailpoints("propose:verify", () =>
+  await withFailpoints("propose:fetch", () =>
     runRecoveryStep("fetching and checking the data", () =>
-      fetchVerifiedSnapshot(context.machine.bucket, { key, sha256 }, file, paths.etcdFolder, () =>
-        testRestoreSnapshot(file, join(folder, "tried")),
-      ),
+      fetchVerifiedSnapshot(bucket, { key, sha256 }, file, paths.etcdFolder),
     ),
   );
-  const revision = Number(await readLastKeyRevision(file));
-  await stageSource(file);
-  return { key, sha256, rank, revision };
+  const metadata = await readAccessMetadata(bucket, key);
+  return uploadAndVerifySource(context, { file, sha256, metadata }, rank, folder);
 }
 
 const throwawayTarget: RestoreTarget = {

@@ -6,13 +6,11 @@
 
 import { open, type FileHandle } from "node:fs/promises";
 
+import { pageHeaderBytes, readFileRange, readNewestMetaPage, type BboltMeta } from "./bboltMeta.ts";
+
 /** Bytes that are not a bbolt database, or a damaged one. */
 export class MalformedDatabase extends Error {}
 
-export const bboltMagic = 0xed0cdaed;
-export const bboltFormatVersion = 2;
-export const pageHeaderBytes = 16;
-const metaPageBytes = 64;
 export const bboltPageFlags = { branch: 1, leaf: 2, meta: 4 } as const;
 /** Marks a key whose value is a bucket. */
 export const bucketLeafFlag = 1;
@@ -22,14 +20,6 @@ const maxPageBytes = 256 * 2 ** 20;
 const maxTreeDepth = 64;
 /** Reading this many pages in vain costs less than another call. */
 const maxPagesBetweenReads = 8n;
-
-interface BboltMeta {
-  readonly pageSize: number;
-  readonly root: bigint;
-  /** The high-water mark: all page ids are below it. */
-  readonly highWater: bigint;
-  readonly transaction: bigint;
-}
 
 /** A key and its value in a bbolt leaf page. */
 interface BboltLeafItem {
@@ -46,80 +36,6 @@ interface BboltPage {
   readonly bytes: Buffer;
   /** The page's offset in the file. */
   readonly offset: number;
-}
-
-/** The 64-bit FNV-1a hash, which bbolt uses as its meta pages' checksum. */
-export function hashFnv1a(bytes: Buffer): bigint {
-  let hash = 0xcbf29ce484222325n;
-  for (const byte of bytes) {
-    hash = BigInt.asUintN(64, (hash ^ BigInt(byte)) * 0x100000001b3n);
-  }
-  return hash;
-}
-
-function parseMetaPage(page: Buffer): BboltMeta | string {
-  if (page.length < pageHeaderBytes + metaPageBytes) {
-    return "the file is too short";
-  }
-  const meta = page.subarray(pageHeaderBytes, pageHeaderBytes + metaPageBytes);
-  if (meta.readUInt32LE(0) !== bboltMagic || meta.readUInt32LE(4) !== bboltFormatVersion) {
-    return "not a bbolt meta page";
-  }
-  if (hashFnv1a(meta.subarray(0, 56)) !== meta.readBigUInt64LE(56)) {
-    return "a meta page has a wrong checksum";
-  }
-  const pageSize = meta.readUInt32LE(8);
-  if (pageSize < 512 || pageSize > 65536 || (pageSize & (pageSize - 1)) !== 0) {
-    return `pages of ${pageSize} bytes`;
-  }
-  return {
-    pageSize,
-    root: meta.readBigUInt64LE(16),
-    highWater: meta.readBigUInt64LE(40),
-    transaction: meta.readBigUInt64LE(48),
-  };
-}
-
-async function readFileRange(file: FileHandle, offset: number, length: number): Promise<Buffer> {
-  const buffer = Buffer.allocUnsafe(length);
-  let filled = 0;
-  while (filled < length) {
-    const { bytesRead } = await file.read(buffer, filled, length - filled, offset + filled);
-    if (bytesRead === 0) {
-      break;
-    }
-    filled += bytesRead;
-  }
-  return buffer.subarray(0, filled);
-}
-
-/**
- * The newer of the two valid meta pages. If one is damaged, bbolt silently uses the other. A crash
- * cannot cause that, because a meta page fits into a sector, and sectors are written whole.
- */
-async function readNewestMetaPage(
-  file: FileHandle,
-): Promise<{ meta: BboltMeta; damaged: string | undefined }> {
-  const first = parseMetaPage(await readFileRange(file, 0, pageHeaderBytes + metaPageBytes));
-  if (typeof first !== "string") {
-    const second = parseMetaPage(
-      await readFileRange(file, first.pageSize, pageHeaderBytes + metaPageBytes),
-    );
-    if (typeof second === "string") {
-      return { meta: first, damaged: second };
-    }
-    return { meta: first.transaction > second.transaction ? first : second, damaged: undefined };
-  }
-  // The damaged first meta page held the page size, so try every size to find the second.
-  for (let pageSize = 512; pageSize <= 65536; pageSize *= 2) {
-    const second = parseMetaPage(
-      await readFileRange(file, pageSize, pageHeaderBytes + metaPageBytes),
-    );
-    if (typeof second !== "string" && second.pageSize === pageSize) {
-      return { meta: second, damaged: first };
-    }
-  }
-  throw new MalformedDatabase(first);
 }
 
 /** A bbolt database that is not being written to. */
@@ -147,7 +63,9 @@ export class BboltReader {
     const file = await open(path, "r");
     try {
       const { size } = await file.stat();
-      const { meta, damaged } = await readNewestMetaPage(file);
+      const newest = await readNewestMetaPage(file);
+      if (typeof newest === "string") throw new MalformedDatabase(newest);
+      const { meta, damaged } = newest;
       if (meta.highWater * BigInt(meta.pageSize) > BigInt(size)) {
         throw new MalformedDatabase("the file is shorter than its meta page says");
       }
@@ -184,6 +102,41 @@ export class BboltReader {
       pagesFrom: (key) => this.#leaves(page, key, false, 0),
       backwards: () => this.#leaves(page, undefined, true, 0),
     };
+  }
+
+  /** The byte ranges of the pages that belong to no bucket; none if the file has a freelist. */
+  async listFreeRanges(): Promise<{ readonly start: number; readonly end: number }[]> {
+    const { pageSize, root, freelist, highWater } = this.#meta;
+    if (freelist < highWater) return [];
+    // The last element ends a range that reaches the end of the file.
+    const isUsed = new Uint8Array(Number(highWater) + 1).fill(1, 0, 2).fill(1, -1);
+    await this.#markPages([root], isUsed);
+    const ranges = [];
+    for (let first = isUsed.indexOf(0); first !== -1;) {
+      const next = isUsed.indexOf(1, first);
+      ranges.push({ start: first * pageSize, end: next * pageSize });
+      first = isUsed.indexOf(0, next);
+    }
+    return ranges;
+  }
+
+  /** Marks these pages, and all that are below them. */
+  async #markPages(ids: readonly bigint[], isUsed: Uint8Array): Promise<void> {
+    const heads = await this.#heads(ids);
+    for (const id of ids) {
+      const first = Number(id);
+      if (isUsed[first] === 1) throw new MalformedDatabase(`page ${id} is used twice`);
+      const page = await this.#page(id, heads);
+      isUsed.fill(1, first, first + page.bytes.length / this.#meta.pageSize);
+      const below = Array.from({ length: page.count }, (_, place) => {
+        if (!page.isLeaf) return this.#child(page, place).id;
+        const { isBucket, value } = this.#item(page, place);
+        return isBucket && value.length >= 16 ? value.readBigUInt64LE(0) : 0n;
+      });
+      // Neither a value nor a bucket that is stored inline has a page of its own.
+      const pages = page.isLeaf ? below.filter((each) => each !== 0n) : below;
+      if (pages.length > 0) await this.#markPages(pages, isUsed);
+    }
   }
 
   /** Reads at least the start of each page. Pages that lie close together take one call. */

@@ -5,14 +5,8 @@
 
 import { open, type FileHandle } from "node:fs/promises";
 
-import {
-  bucketLeafFlag,
-  bboltPageFlags,
-  hashFnv1a,
-  bboltFormatVersion,
-  bboltMagic,
-  pageHeaderBytes,
-} from "./bbolt.ts";
+import { bucketLeafFlag, bboltPageFlags } from "./bbolt.ts";
+import { hashFnv1a, bboltFormatVersion, bboltMagic, pageHeaderBytes } from "./bboltMeta.ts";
 
 const bboltPageBytes = 4096;
 const pageElementBytes = 16;

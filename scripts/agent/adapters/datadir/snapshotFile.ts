@@ -1,10 +1,11 @@
-/** Checks snapshot files: a database, followed by the SHA-256 that etcd sends with it. */
+/** Checks and completes snapshot files: a database, followed by the SHA-256 that etcd sends with it. */
 
 import { createReadStream } from "node:fs";
 import { open, stat } from "node:fs/promises";
 import { buffer } from "node:stream/consumers";
 
 import { startFileHash } from "../os/files.ts";
+import { BboltReader } from "./bbolt.ts";
 
 /** Length of the SHA-256 that etcd appends to a snapshot. */
 export const snapshotHashBytes = 32;
@@ -39,4 +40,26 @@ export async function appendSnapshotHash(database: string): Promise<string> {
     await file.close();
   }
   return whole.update(digest).digest("hex");
+}
+
+/**
+ * Overwrites a snapshot's free pages with zeros, and returns the new hash of the whole file. They
+ * hold deleted values, which would otherwise be in every later backup of a file that is never
+ * defragmented. Throws MalformedDatabase before it changes anything.
+ */
+export async function eraseFreePages(snapshot: string): Promise<string> {
+  const ranges = await BboltReader.with(snapshot, (bolt) => bolt.listFreeRanges());
+  const zeros = Buffer.alloc(2 ** 20);
+  const file = await open(snapshot, "r+");
+  try {
+    for (const { start, end } of ranges) {
+      for (let at = start; at < end;) {
+        at += (await file.write(zeros, 0, Math.min(zeros.length, end - at), at)).bytesWritten;
+      }
+    }
+    await file.truncate((await file.stat()).size - snapshotHashBytes);
+  } finally {
+    await file.close();
+  }
+  return appendSnapshotHash(snapshot);
 }

@@ -51,3 +51,23 @@ test("no generation begins with a source that was prepared long ago", async (con
   assert.match(await switchAt(11), /no longer connected/);
   assert.match(await switchAt(13), /prepared over 12 hours ago, .*: run the restore again/);
 });
+
+test("a restore of an earlier source gets an object of its own, because that one may be tagged", async (context) => {
+  const cluster = await startCluster(context);
+  const { cloud } = cluster;
+  context.after(installStubs(cluster.root("m1")));
+  fakeMountedVolume(cluster.root("m1"), "vol-00000001");
+  const prepare = async (copy = "") => {
+    const { stdout, stderr } = await cluster.agent("m1", "prepare", "--copy", copy);
+    assert.notEqual(stdout, "", stderr);
+    return (JSON.parse(stdout) as { source: { key: string; sha256: string } }).source;
+  };
+  await cluster.agent("m1", "backup", "--reason", "asked");
+  const earlier = await prepare(cloud.backups()[0]);
+  const earlierSources = [{ ...earlier, rank: { generation: 1, term: 1, index: 1 } }];
+  const record = JSON.parse(String(cloud.objects.get("control/cluster.json"))) as object;
+  cloud.put("control/cluster.json", JSON.stringify({ ...record, earlierSources }));
+  const again = await prepare(earlier.key);
+  assert.notEqual(again.key, earlier.key);
+  assert.deepEqual(cloud.objects.get(again.key), cloud.objects.get(earlier.key));
+});

@@ -1,6 +1,6 @@
 /** Tests which steps of a recovery go on without an object that S3 has but does not hand out. */
 
-import crypto, { createHash } from "node:crypto";
+import { createHash } from "node:crypto";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -279,15 +279,17 @@ it.each(["KMS.KMSInternalException", "RequestTimeout"])(
   "the upload of a source is repeated after %s, and so is reading it back",
   async (code) => {
     const sha256 = createHash("sha256").update("a snapshot").digest("hex");
-    const key = bucketKeys.source("0".repeat(64));
-    jest.spyOn(crypto, "randomBytes").mockImplementationOnce(() => Buffer.alloc(32));
-    s3.nextWriteErrors.set(key, code);
-    s3.nextReadErrors.set(key, code);
     const folder = mkdtempSync(join(tmpdir(), "etcd-source-"));
     try {
       writeFileSync(join(folder, "source.db"), "a snapshot");
       const machine = { bucket: s3.bucket } as Machine;
-      expect(await uploadSource({ machine }, join(folder, "source.db"), sha256)).toBe(key);
+      const upload = () => uploadSource({ machine }, join(folder, "source.db"), sha256);
+      // A later attempt of the same process uses the same key.
+      const key = await upload();
+      s3.objects.delete(key);
+      s3.nextWriteErrors.set(key, code);
+      s3.nextReadErrors.set(key, code);
+      expect(await upload()).toBe(key);
       expect([...s3.nextWriteErrors, ...s3.nextReadErrors]).toEqual([]);
     } finally {
       rmSync(folder, { recursive: true });
