@@ -65,6 +65,11 @@ const timeoutOption = { "timeout-seconds": secondsPattern };
 /** An agent that does not know `key` refuses the command, and so never takes it for a prefix. */
 const keySelectionOptions = { prefix: /^/, key: /^[^]/ };
 
+const restorePointOptions = {
+  "before-revision": positiveIntegerPattern,
+  at: positiveIntegerPattern,
+};
+
 const rolloutCommandSpec = {
   required: { config: sha256Pattern, ...timeoutOption },
   retriesS3: true,
@@ -157,6 +162,8 @@ export const agentCommands = {
       "up-to": positiveIntegerPattern,
       revision: positiveIntegerPattern,
       uid: uuidPattern,
+      // An agent that would ignore `up-to` beside `uid` does not know this option, and so refuses.
+      listing: sha256Pattern,
       again: /^yes$/,
     },
     answer: answers.prepareResponseSchema,
@@ -201,8 +208,16 @@ export const agentCommands = {
     ...replayCommandSpec,
     readsKeys: true,
     label: "searching the log archive",
-    optional: { "before-revision": positiveIntegerPattern, at: positiveIntegerPattern },
+    optional: restorePointOptions,
     answer: answers.restorePointResponseSchema,
+  },
+  "imported-moment": {
+    ...replayCommandSpec,
+    readsKeys: true,
+    label: "searching the other cluster's log",
+    required: { uid: uuidPattern, listing: sha256Pattern },
+    optional: restorePointOptions,
+    answer: answers.importedPointResponseSchema,
   },
   history: {
     ...replayCommandSpec,

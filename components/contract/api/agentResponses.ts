@@ -279,6 +279,12 @@ export const restorePointResponseSchema = z.object({
   mismatch: replayMismatchSchema.optional(),
 });
 
+/** The `imported-moment` response: the restore point, or what has to be copied to find it. */
+export const importedPointResponseSchema = z.object({
+  point: restorePointResponseSchema.omit({ cluster: true }).optional(),
+  needs: z.enum(["olderBackup", "moreLog"]).optional(),
+});
+
 export const historyResponseSchema = z.object({
   changes: z.array(keyHistoryEntrySchema),
   /**

@@ -65,3 +65,11 @@ export function splitBackupKey(
   const takenAt = Date.parse(time);
   return { member, rank, revision: Number(revision), takenAt, sha256, position, time };
 }
+
+/** The time by which all of a backup was committed, given that its key has only whole seconds. */
+export const getBackupCommitTime = ({ takenAt }: BackupKeyFields): number => takenAt + 1000;
+
+/** Whether all of a backup was committed before `at`. */
+export function isBackupTakenBefore(backup: BackupKeyFields, at: number): boolean {
+  return getBackupCommitTime(backup) <= at;
+}

@@ -12,6 +12,7 @@ import { listArchiveAfter, readReportedLeaders, attachArchivedLog } from "./list
 import { listBackupFacts, fetchBackup, fetchVerifiedSnapshot } from "../backup/store.ts";
 import type { ClusterRecord } from "../cluster/record.ts";
 import type { LogArchiveObject } from "../cluster/archiveKey.ts";
+import { selectUnreportedUploads } from "../cluster/logArchive.ts";
 import type { BackupCandidate, GenerationSource } from "../decisions/facts.ts";
 import { rankRestoreCandidates } from "../decisions/recovery/restoreSources.ts";
 import { recoverFromArchive, type ReplayWorkDir } from "./replay.ts";
@@ -34,6 +35,15 @@ export async function buildImportedSnapshot(
   workDir: ReplayWorkDir,
   only?: string,
 ): Promise<SnapshotFile> {
+  const { theirs, record } = await openImportedBucket(bucket, clusterUid);
+  return buildNewestSnapshot(theirs, record, workDir, only);
+}
+
+/** The objects that were copied from another cluster's bucket, and that cluster's record. */
+export async function openImportedBucket(
+  bucket: Bucket,
+  clusterUid: string,
+): Promise<{ readonly theirs: Bucket; readonly record: ClusterRecord }> {
   const theirs = bucket.within(bucketKeys.imported(clusterUid));
   const { record } = await requireClusterRecord(theirs);
   if (record.clusterUid !== clusterUid) {
@@ -41,7 +51,7 @@ export async function buildImportedSnapshot(
       `what was copied is of cluster ${record.clusterUid}, not ${clusterUid}`,
     );
   }
-  return buildNewestSnapshot(theirs, record, workDir, only);
+  return { theirs, record };
 }
 
 /**
@@ -78,11 +88,7 @@ export async function buildNewestSnapshot(
   }
 }
 
-/**
- * Like `attachArchivedLog`, but includes the terms before the first one with a reported leader.
- * Members report the leader once per term, and S3 replicates only objects written after replication
- * was set up.
- */
+/** Like `attachArchivedLog`, but includes the terms before the first one with a reported leader. */
 async function attachWholeLog(
   bucket: Bucket,
   known: readonly BackupCandidate[],
@@ -91,9 +97,8 @@ async function attachWholeLog(
 ): Promise<BackupCandidate[]> {
   const names = record.roster.map(({ name }) => name);
   const leaders = await readReportedLeaders(bucket, record.generation, names);
-  const firstReported = Math.min(...leaders.keys());
   const unreported = async ({ rank }: BackupCandidate): Promise<LogArchiveObject[]> =>
-    (await listArchiveAfter(bucket, rank)).filter(({ rank: { term } }) => term < firstReported);
+    selectUnreportedUploads(await listArchiveAfter(bucket, rank), leaders);
   const backups = await attachArchivedLog(bucket, known, unreadable, record);
   return Promise.all(
     backups.map(async (backup) =>

@@ -10,28 +10,19 @@
  * second's object for expiry would cost as much as putting it.
  */
 
-import { memberNamePattern } from "../../../components/contract/names/memberName.ts";
 import { bucketKeys } from "../../../components/contract/names/storage.ts";
+import {
+  splitArchiveKey,
+  type ArchiveKeyFields,
+} from "../../../components/contract/stored/archiveKey.ts";
 import { zeroPad } from "../../../components/contract/stored/backupKey.ts";
 import type { LogPosition } from "./logPosition.ts";
 
 /** An object of the log archive, as its key describes it. */
-export interface LogArchiveObject {
+export interface LogArchiveObject extends ArchiveKeyFields {
   readonly key: string;
-  /** The leader that uploaded the object. */
-  readonly member: string;
-  /** The data's generation, and the object's last entry. All its entries are of this term. */
-  readonly rank: LogPosition;
-  /** Index of the first entry. */
-  readonly first: number;
-  /** When all its entries were known to be committed: ms since 1970, by the leader's clock. */
-  readonly committedAt: number;
-  /** SHA-256 of the whole object. */
-  readonly sha256: string;
   /** The uploader's last term as leader, according to a majority; absent if not checked. */
   readonly ledIn?: number;
-  /** Whether the object is under `recent/`, where objects expire by age. */
-  readonly isRecent?: boolean;
   /** The object's size; known only from a bucket listing. */
   readonly bytes?: number;
 }
@@ -56,26 +47,10 @@ export function buildArchiveKey(object: Omit<LogArchiveObject, "key">): string {
   return `${buildArchiveStartKey(member, rank, isRecent)}-n${count}-${formatKeyTimestamp(committedAt)}-${sha256}.log`;
 }
 
-const archiveKeyPattern = new RegExp(
-  String.raw`^journal/(${memberNamePattern})/(recent/)?g(\d{6})-t(\d{10})-i(\d{16})-n(\d{8})-(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d)(\d{3})Z-([0-9a-f]{64})\.log$`,
-);
-
 /** Returns undefined for anything that is not exactly the key of a log archive object. */
 export function parseArchiveKey(key: string): LogArchiveObject | undefined {
-  const found = archiveKeyPattern.exec(key);
-  if (found === null) {
-    return undefined;
-  }
-  const [, member = "", recent, generation, term, index, count] = found;
-  const [year, month, day, hour, minute, second, fraction] = found.slice(7, 14);
-  const object = {
-    member,
-    rank: { generation: Number(generation), term: Number(term), index: Number(index) },
-    first: Number(index) - Number(count) + 1,
-    committedAt: Date.parse(`${year}-${month}-${day}T${hour}:${minute}:${second}.${fraction}Z`),
-    sha256: found[14] ?? "",
-    ...(recent === undefined ? {} : { isRecent: true }),
-  };
+  const object = splitArchiveKey(key);
+  if (object === undefined) return undefined;
   const { rank, first } = object;
   if (rank.generation < 1 || rank.term < 1 || first < 1 || first > rank.index) {
     return undefined;

@@ -30,11 +30,3 @@ export function parseBackupKey(key: string): BackupInfo | undefined {
 export function compareBackupsNewestFirst(a: BackupInfo, b: BackupInfo): number {
   return compareLogPositions(b.rank, a.rank) || b.takenAt - a.takenAt || (a.key < b.key ? -1 : 1);
 }
-
-/** The time by which all of a backup was committed, given that its key has only whole seconds. */
-export const getBackupCommitTime = ({ takenAt }: BackupInfo): number => takenAt + 1000;
-
-/** Whether all of a backup was committed before `at`. */
-export function isBackupTakenBefore(backup: BackupInfo, at: number): boolean {
-  return getBackupCommitTime(backup) <= at;
-}

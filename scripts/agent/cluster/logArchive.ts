@@ -38,6 +38,19 @@ export function selectLeaderUploads(
   });
 }
 
+/**
+ * Keeps the objects from before the first term with a reported leader, for a copy of a bucket.
+ * Members report the leader once per term, and S3 replicates only objects written after replication
+ * was set up.
+ */
+export function selectUnreportedUploads(
+  objects: readonly LogArchiveObject[],
+  leaders: LeadersByTerm,
+): LogArchiveObject[] {
+  const firstReported = Math.min(...leaders.keys());
+  return objects.filter(({ rank }) => rank.term < firstReported);
+}
+
 /** The last term in which each leader led. */
 export function mapLeadersToLastTerm(leaders: LeadersByTerm): ReadonlyMap<string, number> {
   const last = new Map<string, number>();

@@ -146,14 +146,21 @@ export const commandHandlers: Readonly<Record<AgentCommandName, CommandHandler>>
     return surveyCluster();
   }),
   prepare: defineHandler("prepare", async (options) => {
-    const { copy, uid } = options;
+    const { copy, uid, listing } = options;
+    const cut = parseLogCutoff(options);
     const again = options.again === "yes";
     const { prepareRestoreSource } = await import("./prepare.ts");
+    if (uid !== undefined && listing !== undefined && copy !== undefined && cut !== undefined) {
+      return prepareRestoreSource({ uid, listing, copy, cut, again });
+    }
+    if (listing !== undefined || (uid !== undefined && cut !== undefined)) {
+      throw new UsageError("--listing belongs together with --uid and --up-to");
+    }
     if (uid !== undefined) {
       return prepareRestoreSource({ uid, key: copy, again });
     }
     if (copy === undefined) throw new UsageError("--copy or --uid is missing");
-    return prepareRestoreSource({ copy, cut: parseLogCutoff(options), again });
+    return prepareRestoreSource({ copy, cut, again });
   }),
   "cut-log": defineHandler("cut-log", async ({ upload }) => {
     const { cutLogAtBadEntry } = await import("./cutLog.ts");
@@ -194,6 +201,11 @@ export const commandHandlers: Readonly<Record<AgentCommandName, CommandHandler>>
   moment: defineHandler("moment", async (options) => {
     const { parseRestorePointRequest, runRestorePointCommand } = await import("./history.ts");
     return runRestorePointCommand(parseRestorePointRequest(options));
+  }),
+  "imported-moment": defineHandler("imported-moment", async ({ uid, listing, ...options }) => {
+    const { parseRestorePointRequest } = await import("./history.ts");
+    const { runImportedPointCommand } = await import("./import.ts");
+    return runImportedPointCommand({ uid, listing }, parseRestorePointRequest(options));
   }),
   history: defineHandler("history", async (options) => {
     const { parseHistoryRequest, runHistoryCommand } = await import("./history.ts");

@@ -9,6 +9,7 @@ import {
   type AgentResponse,
   type AgentCommandOptions,
 } from "../../../components/contract/api/agentApi.ts";
+import type { RestorePointRequest } from "../../../components/contract/api/pointRequest.ts";
 import type { MemberConfig } from "../../../components/contract/stored/memberConfig.ts";
 import { NonRetryableError } from "../../../components/contract/util/retry.ts";
 import { requireClusterRecord } from "../adapters/aws/recordStore.ts";
@@ -26,7 +27,6 @@ import type { MemberStatus } from "../cluster/memberList.ts";
 import type { HistoryWorkDir, LiveDatabase } from "../history/laterDatabase.ts";
 import type { ClusterRoster } from "../history/logWindow.ts";
 import { listKeyChanges, type HistoryAnswer, type HistoryRequest } from "../history/keyChanges.ts";
-import type { RestorePointRequest } from "../history/pointSearch.ts";
 import { deriveRevisionReading } from "../cluster/revisionReadings.ts";
 import { findRestorePoint, type RestorePoint } from "../history/restorePoint.ts";
 import { readPastKeys, type PastKeysRequest } from "../history/pastKeys.ts";

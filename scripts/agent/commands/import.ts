@@ -1,8 +1,9 @@
 /**
- * The command `import`: turns data copied from another cluster's bucket into a backup of this
- * cluster.
+ * The commands `import` and `imported-moment`: turn data copied from another cluster's bucket into
+ * a backup of this cluster, and find a restore point in it.
  */
 
+import type { RestorePointRequest } from "../../../components/contract/api/pointRequest.ts";
 import { bucketKeys } from "../../../components/contract/names/storage.ts";
 import { requireClusterRecord } from "../adapters/aws/recordStore.ts";
 import { readDatabase } from "../adapters/datadir/database.ts";
@@ -13,6 +14,11 @@ import { buildCopyMetadata } from "../backup/store.ts";
 import { describeSnapshotAsBackup } from "../backup/take.ts";
 import type { ReplayWorkDir } from "../archive/replay.ts";
 import { buildImportedSnapshot } from "../archive/newestSnapshot.ts";
+import {
+  findImportedPoint,
+  type ImportedPointAnswer,
+  type ListedImport,
+} from "../history/importedPoint.ts";
 import { withReplayWorkDir } from "./history.ts";
 
 /** The output of the agent's `import` command. */
@@ -50,4 +56,17 @@ export async function importAsBackup(clusterUid: string, only?: string): Promise
     return { key: backup.key, revision: backup.revision };
   };
   return withReplayWorkDir(config, theirs, convert, getQuotaBytes(config));
+}
+
+/** Needs no log archive of this cluster, and compares nothing with its etcd. */
+export async function runImportedPointCommand(
+  imported: ListedImport,
+  request: RestorePointRequest,
+): Promise<ImportedPointAnswer> {
+  const machine = await loadMachineIdentity();
+  const { config } = await loadApprovedState(machine);
+  const { bucket } = machine;
+  return withReplayWorkDir(config, bucket.within(bucketKeys.imported(imported.uid)), (workDir) =>
+    findImportedPoint(bucket, imported, request, workDir),
+  );
 }

@@ -26,6 +26,7 @@ import type { LogPosition } from "../cluster/logPosition.ts";
 import { storedSourceSchema, type ClusterRecord } from "../cluster/record.ts";
 import { maxPreparedSourceAgeMs } from "../decisions/backup/copyExpiry.ts";
 import type { RestoreCutoff } from "../decisions/facts.ts";
+import { buildSnapshotAtPoint, type ImportedPoint } from "../history/importedPoint.ts";
 import { RecoveryCache } from "../recovery/context.ts";
 import { listRestoreCandidates } from "../recovery/copies.ts";
 import type { ReplayWorkDir } from "../archive/replay.ts";
@@ -44,6 +45,7 @@ import { withReplayWorkDir } from "./history.ts";
 export type PrepareRestoreRequest = { readonly again: boolean } & (
   | { readonly copy: string; readonly cut: RestoreCutoff | undefined }
   | { readonly uid: string; readonly key: string | undefined }
+  | ImportedPoint
 );
 
 /**
@@ -144,7 +146,7 @@ function isGenerationSource(
 async function prepareLocalSource(
   machine: Machine,
   record: ClusterRecord,
-  request: Extract<PrepareRestoreRequest, { copy: string }>,
+  request: Exclude<PrepareRestoreRequest, { uid: string }>,
   workDir: ReplayWorkDir,
   isWanted: (rank: ArchivedEntryPosition) => boolean,
 ): Promise<VerifiedSource | undefined> {
@@ -172,16 +174,15 @@ async function prepareLocalSource(
 async function prepareImportedSource(
   machine: Machine,
   record: ClusterRecord,
-  { uid, key }: Extract<PrepareRestoreRequest, { uid: string }>,
+  request: Extract<PrepareRestoreRequest, { uid: string }>,
   workDir: ReplayWorkDir,
   isWanted: (rank: ArchivedEntryPosition) => boolean,
 ): Promise<VerifiedSource | undefined> {
-  const snapshot = await buildImportedSnapshot(
-    machine.bucket,
-    uid,
-    { ...workDir, prunes: true },
-    key,
-  );
+  const { uid } = request;
+  const pruning = { ...workDir, prunes: true };
+  const snapshot = await ("listing" in request
+    ? buildSnapshotAtPoint(machine.bucket, request, pruning)
+    : buildImportedSnapshot(machine.bucket, uid, pruning, request.key));
   const { term, consistentIndex } = await readDatabase(snapshot.file);
   const rank = { generation: 1, term: Number(term), index: Number(consistentIndex) };
   if (!isWanted(rank)) return undefined;

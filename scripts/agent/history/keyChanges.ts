@@ -13,9 +13,10 @@ import type {
   KeyHistoryEntry,
 } from "../../../components/contract/api/pastKeys.ts";
 import type { ReplayMismatch } from "../../../components/contract/api/replayMismatch.ts";
+import { isBackupTakenBefore } from "../../../components/contract/stored/backupKey.ts";
 import type { Bucket } from "../adapters/aws/s3.ts";
 import { listBackups } from "../backup/store.ts";
-import { isBackupTakenBefore, type BackupInfo } from "../cluster/backupKey.ts";
+import type { BackupInfo } from "../cluster/backupKey.ts";
 import { findGaplessLog } from "../cluster/logArchive.ts";
 import type { AttributedRevision } from "../cluster/keyHistory.ts";
 import { findEndOfNextUpload, listEntryTimes } from "./commitTimes.ts";

@@ -1,15 +1,24 @@
 /** Lists the part of the log archive that follows a backup. */
 
+import { allMemberNames } from "../../../components/contract/names/storage.ts";
 import type { Bucket } from "../adapters/aws/s3.ts";
 import { readReportedLeaders, listArchive, type ArchiveListing } from "../archive/list.ts";
 import type { LogArchiveObject } from "../cluster/archiveKey.ts";
 import type { BackupInfo } from "../cluster/backupKey.ts";
-import { findGaplessLog, selectLeaderUploads } from "../cluster/logArchive.ts";
+import type { LeadersByTerm } from "../cluster/leaderReports.ts";
+import {
+  findGaplessLog,
+  selectLeaderUploads,
+  selectUnreportedUploads,
+} from "../cluster/logArchive.ts";
 import type { LogPosition } from "../cluster/logPosition.ts";
 import type { ClusterRecord } from "../cluster/record.ts";
 
 /** The fields of the cluster record that decide whose log archive is trusted. */
-export type ClusterRoster = Pick<ClusterRecord, "generation" | "roster">;
+export interface ClusterRoster extends Pick<ClusterRecord, "generation" | "roster"> {
+  /** Set for another cluster, whose objects an operator has copied here. */
+  readonly isImported?: boolean;
+}
 
 /**
  * Lists the one-second objects of the log archive that leaders wrote after a position.
@@ -19,21 +28,46 @@ export type ClusterRoster = Pick<ClusterRecord, "generation" | "roster">;
  */
 export async function listLeaderArchive(
   bucket: Pick<Bucket, "keys" | "list">,
-  { roster }: Pick<ClusterRoster, "roster">,
+  { roster, isImported }: Omit<ClusterRoster, "generation">,
   after: LogPosition,
   isPast: (object: LogArchiveObject) => boolean = () => false,
 ): Promise<ArchiveListing> {
   const names = roster.map(({ name }) => name);
   const leaders = await readReportedLeaders(bucket, after.generation, names);
+  if (isImported === true) return listImportedArchive(bucket, leaders, after, isPast);
   const members = [...new Set(leaders.values())];
   const listing = await listArchive(bucket, after, { members, copy: "recent", isPast });
   return { ...listing, objects: selectLeaderUploads(listing.objects, leaders) };
 }
 
+/**
+ * Another cluster's bucket may be a replica, which lacks the first reports of leaders. Or that
+ * cluster may be long gone, so that only the one-minute objects are left.
+ */
+async function listImportedArchive(
+  bucket: Pick<Bucket, "keys" | "list">,
+  leaders: LeadersByTerm,
+  after: LogPosition,
+  isPast: (object: LogArchiveObject) => boolean,
+): Promise<ArchiveListing> {
+  const range = { members: allMemberNames, isPast };
+  const recent = await listArchive(bucket, after, { ...range, copy: "recent" });
+  const lasting = await listArchive(bucket, after, { ...range, copy: "lasting" });
+  const all = [...recent.objects, ...lasting.objects];
+  const unreported = selectUnreportedUploads(all, leaders);
+  const trusted = selectLeaderUploads(all, leaders);
+  const keys = new Set(trusted.map(({ key }) => key));
+  return {
+    objects: [...trusted, ...unreported.filter(({ key }) => !keys.has(key))],
+    isTruncated: recent.isTruncated || lasting.isTruncated,
+    hasMore: recent.hasMore || lasting.hasMore,
+  };
+}
+
 /** Lists the objects that leaders wrote after a position, at least up to entry `upTo`. */
 export async function listLeaderObjects(
   bucket: Pick<Bucket, "keys" | "list">,
-  cluster: Pick<ClusterRoster, "roster">,
+  cluster: Omit<ClusterRoster, "generation">,
   after: LogPosition,
   upTo = Infinity,
 ): Promise<readonly LogArchiveObject[]> {

@@ -4,16 +4,12 @@ import { createKeyTest, type KeySelection } from "../../../components/contract/a
 import type { AgentResponse } from "../../../components/contract/api/agentApi.ts";
 import { describePointMismatch } from "../../../components/contract/api/pastKeys.ts";
 import { NonRetryableError } from "../../../components/contract/util/retry.ts";
+import type { RestorePointRequest } from "../../../components/contract/api/pointRequest.ts";
 import type { Bucket } from "../adapters/aws/s3.ts";
 import { findBoundaryChanges } from "./keyChanges.ts";
 import type { HistoryWorkDir } from "./laterDatabase.ts";
 import type { ClusterRoster } from "./logWindow.ts";
-import {
-  createPointSearch,
-  describeUploadLag,
-  searchPoint,
-  type RestorePointRequest,
-} from "./pointSearch.ts";
+import { createPointSearch, describeUploadLag, searchPoint } from "./pointSearch.ts";
 
 export type PastKeysRequest = KeySelection & {
   readonly moment: RestorePointRequest;

@@ -8,13 +8,19 @@ import {
   describePointMismatch,
   type PointMismatch,
 } from "../../../components/contract/api/pastKeys.ts";
+import {
+  estimateEntriesToRevision,
+  isBackupBeforePoint,
+  lookAheadLimits,
+  type RestorePointRequest,
+} from "../../../components/contract/api/pointRequest.ts";
 import { NonRetryableError } from "../../../components/contract/util/retry.ts";
 import type { Bucket } from "../adapters/aws/s3.ts";
 import { retryWhileThrottled } from "../adapters/aws/throttling.ts";
 import { fetchObjectReadings } from "../archive/download.ts";
 import { listBackups } from "../backup/store.ts";
 import type { LogArchiveObject } from "../cluster/archiveKey.ts";
-import { isBackupTakenBefore, type BackupInfo } from "../cluster/backupKey.ts";
+import type { BackupInfo } from "../cluster/backupKey.ts";
 import type { AttributedRevision } from "../cluster/keyHistory.ts";
 import { findLastIndexWithinLimits, findGaplessLog } from "../cluster/logArchive.ts";
 import { compareLogPositions, type LogPosition } from "../cluster/logPosition.ts";
@@ -30,19 +36,11 @@ import {
 import { readHistory, withNewestUsableBackup } from "./readHistory.ts";
 import { isAtOrBeforePoint, type HistoryPoint, type RevisionHistory } from "./revisionHistory.ts";
 
-/**
- * The target of a point-in-time restore: the state just before a revision, or the last state known
- * to be committed at a time (milliseconds since 1970).
- */
-export type RestorePointRequest = { readonly beforeRevision: number } | { readonly at: number };
-
-/**
- * How much log is read past the restore point to report the loss: ten minutes of a quiet cluster.
- */
-const lookAheadLimits = { objects: 600, bytes: 8 * 2 ** 20 } as const;
-
 /** Lost keys are counted in at most this many revisions after the restore point. */
 const maxCountedRevisions = 50_000;
+
+/** Every backup from before the point is damaged, or there is none. */
+export class NoUsableBackupError extends NonRetryableError {}
 
 interface PointSearch extends HistorySources {
   /** The selected keys are read, and their changes next to the point are kept. */
@@ -70,11 +68,7 @@ export async function searchPoint(
   search: PointSearch,
   request: RestorePointRequest,
 ): Promise<FoundPoint> {
-  const usable = search.backups.filter((backup) =>
-    "at" in request
-      ? isBackupTakenBefore(backup, request.at)
-      : backup.revision < request.beforeRevision,
-  );
+  const usable = search.backups.filter((backup) => isBackupBeforePoint(backup, request));
   const found = await withNewestUsableBackup(usable, search.workDir, (backup) =>
     "at" in request
       ? searchByTime(search, backup, request.at)
@@ -82,7 +76,7 @@ export async function searchPoint(
   );
   if (search.backups.length === 0) throw new NonRetryableError(describeFirstBackup(search));
   if (found === undefined)
-    throw new NonRetryableError("the bucket has no usable backup from before that");
+    throw new NoUsableBackupError("the bucket has no usable backup from before that");
   return found;
 }
 
@@ -145,10 +139,7 @@ async function listLogWindowAtTime(
   return { backup, upTo: findLastEntryAtTime(backup, at, backups, isTruncated), hasMore };
 }
 
-/**
- * An entry makes at most one revision, and most make exactly one. So the search reads a little more
- * than one entry per revision, and doubles that until the next revision is found.
- */
+/** Reads a little more than one entry per revision, and doubles that until the next one is found. */
 async function searchByRevision(
   search: PointSearch,
   backup: BackupInfo,
@@ -161,7 +152,7 @@ async function searchByRevision(
     (each) => each.rank.generation === generation && each.revision > revision,
   );
   const limit = after?.rank.index ?? Infinity;
-  for (let entries = Math.ceil(1.25 * (revision + 1 - backup.revision)); ; entries *= 2) {
+  for (let entries = estimateEntriesToRevision(backup, revision + 1); ; entries *= 2) {
     const upTo = Math.min(index + entries, limit);
     const isPast = ({ first }: LogArchiveObject): boolean => first > upTo + lookAheadLimits.objects;
     const { objects, hasMore } = await listLeaderArchive(bucket, cluster, backup.rank, isPast);
@@ -290,7 +281,10 @@ export function findLastEntryAtTime(
 }
 
 /** Says what can be read of the present generation, whose log is useless before a backup. */
-function describeFirstBackup({ backups, cluster: { generation } }: PointSearch): string {
+function describeFirstBackup({ backups, cluster }: PointSearch): string {
+  const { generation, isImported } = cluster;
+  // The advice below is about the cluster that the command runs on.
+  if (isImported === true) return "a later generation can be read only from its first backup on";
   const first = backups.findLast(({ rank }) => rank.generation === generation);
   const when =
     first === undefined

@@ -3,6 +3,7 @@
 import { rm } from "node:fs/promises";
 
 import type { RestorePointBoundary } from "../../../components/contract/api/pastKeys.ts";
+import type { RestorePointRequest } from "../../../components/contract/api/pointRequest.ts";
 import type { ReplayMismatch } from "../../../components/contract/api/replayMismatch.ts";
 import type { Bucket } from "../adapters/aws/s3.ts";
 import { recoverFromArchive } from "../archive/replay.ts";
@@ -15,7 +16,6 @@ import {
   describeUploadLag,
   hasNewerBackup,
   searchPoint,
-  type RestorePointRequest,
 } from "./pointSearch.ts";
 import type { RevisionHistory } from "./revisionHistory.ts";
 

@@ -31,6 +31,7 @@ import { getClusterName, resolveMemberNames, readStackOutputs } from "../stack/o
 import { pickFollowerOrAny } from "../status/members.ts";
 import { confirmByClusterName } from "../stack/confirmation.ts";
 import { restartCachingClientsAdvice } from "../terminal/advice.ts";
+import { CommandRefusedError } from "../terminal/errors.ts";
 import { addReportToError, setInterruptionReport } from "../terminal/interruption.ts";
 import { exitCodes, printResult, printProgress } from "../terminal/output.ts";
 import { isRelativeTime } from "../terminal/time.ts";
@@ -81,7 +82,8 @@ export async function runRestoreCommand(options: RestoreCommandOptions): Promise
   };
   const stop = { isUnderWay: false };
   const code = await executeRestorePlan(run, plan, members, stop).catch(async (error: unknown) => {
-    if (isRelative && isAgentRefusal(error) && (await notes.withdraw())) printFixedCommand();
+    const isRefused = isAgentRefusal(error) || error instanceof CommandRefusedError;
+    if (isRelative && isRefused && (await notes.withdraw())) printFixedCommand();
     else if (isRelative || stop.isUnderWay) addReportToError(error);
     throw error;
   });
@@ -117,10 +119,8 @@ async function chooseRestoreData(
   const { present } = plan;
   const worker = await pickFollowerOrAny(session, resolveMemberNames(stack, present));
   printProgress(`finding the data, on ${worker}`);
-  return {
-    worker,
-    ...(await findRestoreSource(session, stack, { worker, present, members }, options)),
-  };
+  const place = { worker, present, members, isPreview: !confirmation.isPossible };
+  return { worker, ...(await findRestoreSource(session, stack, place, options)) };
 }
 
 /** Throws if a member has applied more of what the cut leaves out than the plan said. */

@@ -72,8 +72,8 @@ export function assertDifferentCluster(
   }
 }
 
-/** The buckets and S3 keys of an import. */
-export interface BackupImportObjects {
+/** The two buckets of an import. */
+export interface ImportBuckets {
   readonly from: string;
   readonly to: string;
   readonly clients: ImportClients;
@@ -81,28 +81,45 @@ export interface BackupImportObjects {
   readonly uid: string;
   /** This cluster's record. */
   readonly own: ClusterRecordSummary;
+  /** The other cluster's record. */
+  readonly other: ClusterRecordSummary;
+}
+
+/** The buckets and S3 keys of an import. */
+export interface BackupImportObjects extends ImportBuckets {
   readonly backup: StoredObject;
   readonly log: readonly StoredObject[];
 }
 
-/** Reads both buckets to find what has to be copied; changes nothing. */
-export async function findImportObjects(
-  request: {
-    readonly from: string;
-    readonly to: string;
-    readonly key: string | undefined;
-    readonly uid?: string | undefined;
-  },
+interface ImportRequest {
+  readonly from: string;
+  readonly to: string;
+  readonly uid?: string | undefined;
+}
+
+/** Reads both clusters' records, and throws unless they are of different clusters. */
+export async function openImportBuckets(
+  { to, uid, ...request }: ImportRequest,
   createClient: (bucket: string) => Promise<S3> = createBucketClient,
-): Promise<BackupImportObjects> {
-  const { to, key } = request;
+): Promise<ImportBuckets> {
   const from = parseBucketName(request.from);
   const [source, destination] = await Promise.all([createClient(from), createClient(to)]);
   const [other, own] = await Promise.all([
     readRecordSummary(source, from),
     readRecordSummary(destination, to),
   ]);
-  assertDifferentCluster(own, other, request.uid);
+  assertDifferentCluster(own, other, uid);
+  return { from, to, clients: { source, destination }, uid: other.clusterUid, own, other };
+}
+
+/** Reads both buckets to find what has to be copied; changes nothing. */
+export async function findImportObjects(
+  { key, ...request }: ImportRequest & { readonly key: string | undefined },
+  createClient?: (bucket: string) => Promise<S3>,
+): Promise<BackupImportObjects> {
+  const buckets = await openImportBuckets(request, createClient);
+  const { from, other } = buckets;
+  const { source } = buckets.clients;
   return progressReporter.during(`listing ${from}`, async () => {
     const backups = await listStoredObjects(source, from, "backups/m");
     const keys = backups.map((each) => each.key);
@@ -114,7 +131,7 @@ export async function findImportObjects(
     if (sourceKey !== undefined)
       log.push(requireObject(await listStoredObjects(source, from, sourceKey), from, sourceKey));
     const backup = requireObject(backups, from, chosen);
-    return { from, to, clients: { source, destination }, uid: other.clusterUid, own, backup, log };
+    return { ...buckets, backup, log };
   });
 }
 

@@ -13,7 +13,18 @@ import { explainRemoteFailure, type SshSession } from "../remote/sshSession.ts";
 import { requireBackupBucket, requireMember, type ClusterStackOutputs } from "../stack/outputs.ts";
 import { UsageError } from "../terminal/errors.ts";
 import { describeRestorePoint, parseRestorePointOptions } from "./restorePoint.ts";
-import { copyImportObjects, describeImportObjects, findImportObjects } from "./otherCluster.ts";
+import {
+  copyAndFindPoint,
+  describeImportedPoint,
+  describePointImport,
+  planPointImport,
+} from "./importPoint.ts";
+import {
+  copyImportObjects,
+  describeImportObjects,
+  findImportObjects,
+  openImportBuckets,
+} from "./otherCluster.ts";
 import { encodeRemoteCommand } from "../../../components/contract/api/agentWire.ts";
 import { describeLogBeyondBucket } from "./volumes.ts";
 import type { MemberRestoreReport } from "./plan.ts";
@@ -40,11 +51,6 @@ export interface RestoreSourceChoice {
 /** Whether the options name a source. Throws if they contradict each other, or are malformed. */
 export function hasRestoreSource(options: RestoreSourceOptions): boolean {
   const restorePoint = parseRestorePointOptions(options);
-  if (restorePoint !== undefined && options.from !== undefined) {
-    throw new UsageError(
-      "--from restores another cluster's newest data, or with --copy one of its backups; it cannot go to a moment",
-    );
-  }
   if (Number(restorePoint?.at ?? 0) > Date.now()) {
     throw new UsageError(
       `--at ${options.at ?? ""} is in the future; it is ${new Date().toISOString()}`,
@@ -62,7 +68,12 @@ export function isSourceChosenAfterStop(options: RestoreSourceOptions): boolean 
   return !hasRestoreSource(options) || isVolumeCopy(options.copy);
 }
 
-/** Changes nothing. `worker` is the member that reads the log archive; it must be in `present`. */
+const allKeysLostLine = "lost: every key that this cluster has now";
+
+/**
+ * Changes no data. `worker` is the member that reads the log archive; it must be in `present`. A
+ * point in another cluster's log is found in a copy, which is not made if `isPreview`.
+ */
 export async function findRestoreSource(
   session: SshSession,
   stack: ClusterStackOutputs,
@@ -70,10 +81,12 @@ export async function findRestoreSource(
     worker,
     present,
     members,
+    isPreview,
   }: {
     readonly worker: string;
     readonly present: readonly string[];
     readonly members: readonly MemberRestoreReport[];
+    readonly isPreview: boolean;
   },
   options: RestoreSourceOptions,
 ): Promise<RestoreSourceChoice> {
@@ -82,6 +95,30 @@ export async function findRestoreSource(
   const prepare = (what: AgentCommandOptions<"prepare", string | number>) => async () =>
     callAgent(session, worker, "prepare", { ...what, again });
   const wanted = parseRestorePointOptions(options);
+  if (wanted !== undefined && from !== undefined) {
+    const buckets = await openImportBuckets({ from, to: requireBackupBucket(stack) });
+    const { at, "before-revision": before } = wanted;
+    const request = at === undefined ? { beforeRevision: Number(before) } : { at: Number(at) };
+    const first = await planPointImport(buckets, request);
+    if (isPreview) {
+      const description = `${describePointImport(first)}\n${allKeysLostLine}`;
+      return {
+        description,
+        prepare: () => Promise.reject(new Error("a dry run prepares nothing")),
+      };
+    }
+    const { uid } = buckets;
+    const found = await copyAndFindPoint(first, async (listing) =>
+      callAgent(session, worker, "imported-moment", { ...wanted, uid, listing }),
+    );
+    const { listing, point } = found;
+    const { upTo, revision, mismatch } = point;
+    return {
+      description: `${describeImportedPoint(found)}\n${allKeysLostLine}`,
+      replayMismatch: mismatch && describeReplayMismatch(mismatch),
+      prepare: prepare({ uid, listing, copy: point.copy, "up-to": upTo, revision }),
+    };
+  }
   if (wanted !== undefined) {
     const restorePoint = await callAgent(session, worker, "moment", wanted);
     const { upTo, revision, mismatch } = restorePoint;
@@ -95,7 +132,7 @@ export async function findRestoreSource(
   if (from !== undefined) {
     const found = await findImportObjects({ from, to: requireBackupBucket(stack), key: copy });
     return {
-      description: `takes the data of cluster ${found.uid} from ${found.from}: ${describeImportObjects(found)}\nlost: every key that this cluster has now\nnot known: how much more that cluster's volumes hold than its bucket`,
+      description: `takes the data of cluster ${found.uid} from ${found.from}: ${describeImportObjects(found)}\n${allKeysLostLine}\nnot known: how much more that cluster's volumes hold than its bucket`,
       prepare: async () => {
         await copyImportObjects(found);
         return prepare({ uid: found.uid, copy })();

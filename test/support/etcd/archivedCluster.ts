@@ -25,7 +25,7 @@ import {
 import { parseCommandOptions } from "../../../scripts/agent/commands/options.ts";
 import { listKeyChanges } from "../../../scripts/agent/history/keyChanges.ts";
 import { readPastKeys } from "../../../scripts/agent/history/pastKeys.ts";
-import type { RestorePointRequest } from "../../../scripts/agent/history/pointSearch.ts";
+import type { RestorePointRequest } from "../../../components/contract/api/pointRequest.ts";
 import { deriveRevisionReading } from "../../../scripts/agent/cluster/revisionReadings.ts";
 import { findRestorePoint } from "../../../scripts/agent/history/restorePoint.ts";
 import { createTestCa } from "../agent/testCertificates.ts";

@@ -86,8 +86,8 @@ export class Bucket implements ObjectStore {
   }
 
   /** Returns a view of the objects under a prefix, as if they were a bucket of their own. */
-  within(folder: string): Bucket {
-    return new Bucket(this.#clients, this.#name, this.#sizes, this.#folder + folder);
+  within(folder: string, View = Bucket): Bucket {
+    return new View(this.#clients, this.#name, this.#sizes, this.#folder + folder);
   }
 
   #named(key: string): { readonly Bucket: string; readonly Key: string } {

@@ -21,6 +21,7 @@ const operatorCommands: ReadonlyMap<string, string> = new Map<
   ["history", "another `history`"],
   ["keys", "another `get` or `revert`"],
   ["moment", "another `restore`"],
+  ["imported-moment", "another `restore`"],
   ["prepare", "another `restore`"],
   ["cut-log", "another `restore`"],
   ["move-in", "another `migrate in`"],

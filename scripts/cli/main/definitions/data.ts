@@ -62,6 +62,7 @@ export function addDataCommands(program: Command): void {
       "restore --at 2026-12-17T15:03:10Z",
       "restore --before-revision 4711 --confirm etcd-prod",
       "restore --from etcd-old-123456789012-eu-central-1",
+      "restore --from etcd-old-123456789012-eu-central-1 --at 2h",
       "restore --fence m2,m3",
     ],
   })
@@ -73,7 +74,7 @@ export function addDataCommands(program: Command): void {
     )
     .option(
       "--from <bucket>",
-      "restore another cluster's data, from its bucket or that bucket's replica",
+      "restore another cluster's data, from its bucket or that bucket's replica: the newest, or what --at, --before-revision or --copy names there",
     )
     .option(
       "--fence <members...>",

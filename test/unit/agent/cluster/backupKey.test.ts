@@ -1,7 +1,7 @@
 /** Tests the names and order of backups. */
 
+import { isBackupTakenBefore } from "../../../../components/contract/stored/backupKey.ts";
 import {
-  isBackupTakenBefore,
   compareBackupsNewestFirst,
   parseBackupKey,
 } from "../../../../scripts/agent/cluster/backupKey.ts";

@@ -82,10 +82,8 @@ test("a source is named once, and not in the future", () => {
     true,
     true,
   ]);
-  assert.throws(
-    () => hasRestoreSource({ from: "b", beforeRevision: "7" }),
-    /cannot go to a moment/,
-  );
+  assert.equal(hasRestoreSource({ from: "b", beforeRevision: "7" }), true);
+  assert.throws(() => hasRestoreSource({ from: "b", copy: "k", at: "1h" }), /only one of --copy/);
   assert.throws(() => hasRestoreSource({ at: "2999-01-01T00:00:00Z" }), /is in the future/);
 });
 
