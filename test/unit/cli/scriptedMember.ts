@@ -37,6 +37,9 @@ const answer = {
   lost: { revisions: 1, keys: 1, generations: 0, isMore: false },
 };
 
+const { copy, upTo, revision, lost } = answer;
+const point = { copy, upTo, revision, lost, generation: 1 };
+
 const sshProgram = `
 import base64, json, os, sys, time
 os.chdir(sys.argv[1])
@@ -52,6 +55,9 @@ def drop(key):
 drop("dropsBefore")
 if matches("fails"):
     sys.exit("it failed")
+if matches("doesNotKnow"):
+    print("that is not an option of this command", file=sys.stderr)
+    sys.exit(2)
 if matches("hangsIn"):
     open("hangs", "w")
     parent = os.getppid()
@@ -67,7 +73,10 @@ print(json.dumps({**json.load(open("answer")), "generation": generation, "begun"
 
 /** Each value names a call of the agent by some of its words. */
 type Script = Partial<
-  Record<"dropsBefore" | "dropsAfter" | "fails" | "hangsIn" | "beginsGenerationIn", string>
+  Record<
+    "dropsBefore" | "dropsAfter" | "fails" | "doesNotKnow" | "hangsIn" | "beginsGenerationIn",
+    string
+  >
 >;
 
 export async function startScriptedMember() {
@@ -95,6 +104,22 @@ export async function startScriptedMember() {
       for (const [url, body] of objects)
         if (url.includes(".restores/")) objects.set(url, edit(body));
     },
+    /** Adds the bucket `theirs` of another cluster, with one backup. */
+    addOtherBucket(backup: string) {
+      const own = replies.get("GET");
+      const clusterUid = "22222222-2222-4222-8222-222222222222";
+      const record = JSON.stringify({ clusterUid, generation: 1, source: { kind: "new" } });
+      replies.set("GET", (request, body) => {
+        const { pathname, searchParams } = new URL(request.url ?? "", "http://bucket");
+        if (!pathname.startsWith("/theirs/")) return own?.(request, body) ?? [404, ""];
+        if (pathname !== "/theirs/") return [200, record];
+        const isListed = backup.startsWith(searchParams.get("prefix") ?? "");
+        const listed = isListed ? `<Contents><Key>${backup}</Key></Contents>` : "";
+        return [200, `<ListBucketResult>${listed}</ListBucketResult>`];
+      });
+      replies.set("PUT", () => [200, "<CopyObjectResult><ETag>1</ETag></CopyObjectResult>"]);
+    },
+    listCopies: () => [...stored().keys()].filter((key) => key.startsWith("backups/imported/")),
     denyBucket(methods = ["GET", "PUT"]) {
       for (const method of methods)
         replies.set(method, () => [403, "<Error><Code>AccessDenied</Code></Error>"]);
@@ -109,7 +134,7 @@ export async function startScriptedMember() {
         backupBucket: bucket,
       };
       shell.reset(buildStateWithOutputs(stack).deployment.resources);
-      writeFileSync(file("answer"), JSON.stringify({ ...answer, ...facts }));
+      writeFileSync(file("answer"), JSON.stringify({ ...answer, point, ...facts }));
       writeFileSync(file("generation"), "1");
       script({});
       shell.program("ssh", `exec python3 '${file("ssh.py")}' '${file("")}' "$@"`);

@@ -4,10 +4,12 @@
  */
 
 import assert from "node:assert/strict";
+import { randomUUID } from "node:crypto";
 import { cpSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
+import { importedPointResponseSchema } from "../../../../components/contract/api/agentResponses.ts";
 import { ensureEtcdBuilt, getEtcdBinFolder } from "../../../../lab/toolchain/artifacts.ts";
 import { listArchiveAfter } from "../../../../scripts/agent/archive/list.ts";
 import { buildNewestSnapshot } from "../../../../scripts/agent/archive/newestSnapshot.ts";
@@ -17,6 +19,12 @@ import type { BackupInfo } from "../../../../scripts/agent/cluster/backupKey.ts"
 import { buildLeaderReportKey } from "../../../../scripts/agent/cluster/leaderReports.ts";
 import type { ClusterRecord } from "../../../../scripts/agent/cluster/record.ts";
 import type { RevisionReading } from "../../../../scripts/agent/cluster/revisionReadings.ts";
+import {
+  buildSnapshotAtPoint,
+  findImportedPoint,
+} from "../../../../scripts/agent/history/importedPoint.ts";
+import { copyAndFindPoint, planPointImport } from "../../../../scripts/cli/recovery/importPoint.ts";
+import { openImportBuckets } from "../../../../scripts/cli/recovery/otherCluster.ts";
 import {
   AgentMachine,
   buildRollCallRecord,
@@ -135,6 +143,34 @@ describe("a cluster of one that refuses a transaction", { timeout: scaleDeadline
   it("tells another cluster that imports it of the lost updates", async () => {
     const { mismatch } = await buildNewestSnapshot(bucket, record, workDir);
     assert.deepEqual(mismatch, getLostUpdates());
+  });
+
+  it("tells it also for a point in time, in the search and in the replay", async (t) => {
+    s3.objects.set("control/cluster.json", Buffer.from(JSON.stringify(record)));
+    const ours = new FakeS3();
+    ours.otherBuckets.set("theirs", s3);
+    ours.put("control/cluster.json", JSON.stringify({ ...record, clusterUid: randomUUID() }));
+    await ours.start();
+    t.after(async () => ours.stop());
+    const buckets = await openImportBuckets({ from: "theirs", to: "bucket" }, () =>
+      Promise.resolve(ours.client),
+    );
+    const [{ uid }, request] = [buckets, { at: Date.now() + 2000 }];
+    const { point, listing } = await copyAndFindPoint(
+      await planPointImport(buckets, request),
+      async (hash) =>
+        importedPointResponseSchema.parse(
+          await findImportedPoint(ours.bucket, { uid, listing: hash }, request, workDir),
+        ),
+    );
+    assert.equal(point.mismatch?.index, refused.index);
+    const cut = { index: point.upTo, revision: point.revision };
+    const snapshot = await buildSnapshotAtPoint(
+      ours.bucket,
+      { uid, listing, copy: point.copy, cut },
+      workDir,
+    );
+    assert.deepEqual(snapshot.mismatch, getLostUpdates());
   });
 
   it("has readings in its own backups, and none in an imported one", async (t) => {

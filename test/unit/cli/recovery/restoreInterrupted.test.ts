@@ -351,3 +351,58 @@ test(
     ]);
   },
 );
+
+const otherBackup = `backups/m1/g000001-t0000000002-i0000000000000010-r0000000000000007-20200102T030405Z-${"a".repeat(64)}.db`;
+
+test("a relative time in another cluster is not counted anew either", python, async () => {
+  member.addOtherBucket(otherBackup);
+  const line = "--from theirs --at 1m --confirm dev";
+  const first = await interrupt(line, "imported-moment", "SIGINT");
+  const resume = `--at ${first.at} --from theirs --confirm dev`;
+  assert.deepEqual(lastLines(first.stderr, 1), [`  next: \`etcd-cluster restore ${resume}\``]);
+  const second = await start(line);
+  assert.ok(second.stderr.includes(`to finish that restore: \`etcd-cluster restore ${resume}\``));
+  assert.deepEqual([second.exitCode, member.readGeneration()], [1, 1]);
+  assert.deepEqual([(await start(resume)).exitCode, member.readGeneration()], [0, 2]);
+  await interrupt(line, "verify", "SIGINT");
+  assert.match((await start(line)).stdout, /^dev was not restored again: generation 3 has begun /);
+  assert.equal(member.readGeneration(), 3);
+});
+
+test("a refused point in another cluster leaves no note in the way", python, async () => {
+  member.addOtherBucket(otherBackup);
+  for (let run = 0; run < 2; run += 1) {
+    const { stderr } = await start("--from theirs --at 2000w --confirm dev");
+    assert.match(lastLines(stderr, 1).join(), /: theirs has no backup from before that point\./);
+  }
+});
+
+test(
+  "a dry run copies nothing of another cluster, and only its own keys are lost",
+  python,
+  async () => {
+    member.addOtherBucket(otherBackup);
+    const lost = ["lost: every key that this cluster has now"];
+    const preview = await start("--from theirs --before-revision 9");
+    assert.deepEqual(
+      [preview.exitCode, preview.stdout.match(/^lost.*/gm), member.listCopies()],
+      [4, lost, []],
+    );
+    const { exitCode, stdout } = await start("--from theirs --before-revision 9 --confirm dev");
+    assert.deepEqual([exitCode, stdout.match(/^lost.*/gm), member.readGeneration()], [0, lost, 2]);
+  },
+);
+
+test(
+  "an agent that does not know a point in another cluster restores nothing",
+  python,
+  async () => {
+    member.addOtherBucket(otherBackup);
+    for (const doesNotKnow of ["imported-moment", "prepare --listing"]) {
+      member.script({ doesNotKnow });
+      const { exitCode, stderr } = await start("--from theirs --before-revision 9 --confirm dev");
+      assert.match(stderr, /m1: its agent is of an earlier release: run `pulumi up` first/);
+      assert.deepEqual([exitCode, member.readGeneration()], [1, 1]);
+    }
+  },
+);
