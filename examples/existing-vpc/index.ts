@@ -9,11 +9,13 @@ import { OurNetwork } from "./network";
 const config = new pulumi.Config();
 const region = new pulumi.Config("aws").require("region");
 const zones = ["a", "b", "c"].map((letter) => region + letter);
+const deletionProtection = config.getBoolean("deletionProtection") ?? true;
 
 const network = new OurNetwork("ours", zones);
 const { vpcId, privateSubnetIds, publicSubnetIds } = network;
 const dnsZone = new aws.route53.Zone("corp", { name: "corp.example", vpcs: [{ vpcId }] });
-const key = diskKey("disks");
+// The volumes and backups that `pulumi destroy` keeps cannot be read without their key.
+const key = diskKey("disks", { retainOnDelete: deletionProtection });
 const onCall = new aws.sns.Topic("on-call");
 const services = ["autoscaling", "cloudwatch", "ec2", "kms", "s3", "ssm"];
 const boundary = new aws.iam.Policy("boundary", {
@@ -41,7 +43,7 @@ const cluster = new EtcdCluster("shared", {
   artifacts: config.getObject("artifacts"),
   instanceType: "t3.small",
   backendQuotaGiB: 1,
-  deletionProtection: config.getBoolean("deletionProtection") ?? true,
+  deletionProtection,
 });
 
 // Admit the application's machines, directly and through the load balancer.

@@ -11,6 +11,8 @@ const region = new pulumi.Config("aws").require("region");
 const sourceRoleArn = config.get("sourceRoleArn");
 const days = config.getNumber("lockDays", { min: 1, max: 3650 }) ?? 30;
 const protect = config.getBoolean("deletionProtection") ?? true;
+// Even once the stack is unprotected, a destroy keeps the backups and the key that opens them.
+const kept = { protect, retainOnDelete: protect };
 
 const ownerArn = pulumi.interpolate`arn:${aws.getPartitionOutput().partition}:iam::${aws.getCallerIdentityOutput().accountId}:root`;
 const key = new aws.kms.Key(
@@ -20,7 +22,7 @@ const key = new aws.kms.Key(
     enableKeyRotation: true,
     policy: ownerArn.apply((arn) => buildKeyPolicy(arn, region, sourceRoleArn)),
   },
-  { protect },
+  kept,
 );
 
 // Object Lock turns versioning on. A new bucket blocks public access, and owns all its objects.
@@ -28,7 +30,7 @@ const { bucket, arn } = new aws.s3.Bucket(
   "etcd-locked-copy",
   { objectLockEnabled: true, forceDestroy: !protect },
   // If locked objects make a destroy fail, the key that opens them must stay too.
-  { protect, dependsOn: key },
+  { ...kept, dependsOn: key },
 );
 const lock = new aws.s3.BucketObjectLockConfiguration(
   "copy",

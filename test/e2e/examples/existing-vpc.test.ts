@@ -59,9 +59,12 @@ type Outputs = z.infer<typeof outputSchema>;
 
 /** Writes the example's program, with arguments that override its own. */
 function writeProgram({ folder }: ExampleStack, overrides: string): void {
-  const parts = source("examples/existing-vpc/index.ts").split("?? true,\n");
+  const parts = source("examples/existing-vpc/index.ts").split("  deletionProtection,\n");
   assert.equal(parts.length, 2);
-  writeFileSync(join(folder, "index.ts"), parts.join(`?? true,\n...${overrides},\n`) + additions);
+  writeFileSync(
+    join(folder, "index.ts"),
+    parts.join(`deletionProtection,\n...${overrides},\n`) + additions,
+  );
 }
 
 /** The cluster uses the network, the key and the topic that it was given, and made none of its own. */
