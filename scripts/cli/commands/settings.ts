@@ -2,7 +2,9 @@
 
 import { z } from "zod";
 import { isGarbledRecord } from "../../../components/contract/stored/runRecords.ts";
-import { readSelectedCluster } from "../stack/outputs.ts";
+import { exportPulumiState, getStateResources } from "../stack/deployment.ts";
+import { assertDestroyKeepsData } from "../stack/keptData.ts";
+import { findSelectedCluster } from "../stack/outputs.ts";
 import { readRunRecord, type ClusterStateResources } from "../stack/stateOutputs.ts";
 import { isWholeUpdateMissing } from "../stack/updateHistory.ts";
 import { UsageError } from "../terminal/errors.ts";
@@ -52,10 +54,21 @@ export async function requireWholeUpdate(cluster: ClusterStateResources): Promis
   }
 }
 
+function splitSettingWord(word: string): { name: string; expected: string | undefined } {
+  const [name = "", expected] = word.replace(/^etcd-cluster:/, "").split(/=(.*)/s);
+  return { name, expected };
+}
+
+/** The runbook asks this before `pulumi destroy`, and relies on the answer for the data. */
+function isProtectionCheck(word: string): boolean {
+  const { name, expected } = splitSettingWord(word);
+  return name === "deletionProtection" && expected === "true";
+}
+
 /** The settings that `name` or `name=value` select. Throws if one has another value. */
 export function selectSettings(applied: SettingsByPath, words: readonly string[]): SettingsByPath {
   const selected = words.flatMap((word) => {
-    const [name = "", expected] = word.replace(/^etcd-cluster:/, "").split(/=(.*)/s);
+    const { name, expected } = splitSettingWord(word);
     const found = Object.entries(applied).filter(
       ([path]) => path === name || path.startsWith(`${name}.`) || path.startsWith(`${name}[`),
     );
@@ -73,10 +86,12 @@ export function selectSettings(applied: SettingsByPath, words: readonly string[]
 }
 
 export async function runSettingsCommand(words: readonly string[], json: boolean): Promise<number> {
-  const cluster = await readSelectedCluster();
+  const checkpoint = await exportPulumiState({ secrets: true });
+  const cluster = findSelectedCluster(checkpoint);
   const applied = readAppliedSettings(cluster);
   await requireWholeUpdate(cluster);
   const selected = selectSettings(applied, words);
+  if (words.some(isProtectionCheck)) assertDestroyKeepsData(getStateResources(checkpoint), cluster);
   if (json) printJson(selected);
   else
     for (const [path, value] of Object.entries(selected))

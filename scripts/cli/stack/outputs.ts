@@ -99,10 +99,11 @@ export function findClustersByName(
 
 /** Reads the selected cluster's resources from the state, without calling AWS. */
 export async function readSelectedCluster(): Promise<ClusterStateResources> {
-  const [cluster, other] = findClustersByName(
-    await exportPulumiState({ secrets: true }),
-    getClusterSelection().cluster,
-  );
+  return findSelectedCluster(await exportPulumiState({ secrets: true }));
+}
+
+export function findSelectedCluster(checkpoint: PulumiCheckpoint): ClusterStateResources {
+  const [cluster, other] = findClustersByName(checkpoint, getClusterSelection().cluster);
   if (cluster === undefined) throw new Error("the stack has no cluster: run `pulumi up` first");
   if (other !== undefined)
     throw new Error("the stack has several clusters: choose one with --cluster");

@@ -22,6 +22,7 @@ export const quickRunVariables = {
 const program = `
 import { Topic } from "@pulumi/aws/sns/topic.js";
 import { Subnet } from "@pulumi/aws/ec2/subnet.js";
+import { Key } from "@pulumi/aws/kms/key.js";
 import { Provider } from "@pulumi/aws/provider.js";
 import * as pulumi from "@pulumi/pulumi";
 import * as components from "./components/index.ts";
@@ -31,7 +32,7 @@ if (TRANSFORM) pulumi.runtime.registerStackTransformation((0, eval)(TRANSFORM));
 new Topic("unrelated", { name: "unrelated" });
 const [settings, options] = [JSON.parse(SETTINGS), JSON.parse(OPTIONS)];
 export const { members, caCertificate } = PROGRAM
-  ? (0, eval)(PROGRAM)({ ...components, pulumi, Provider, Subnet, Topic, settings, options })
+  ? (0, eval)(PROGRAM)({ ...components, pulumi, Key, Provider, Subnet, Topic, settings, options })
   : new components.EtcdCluster("etcd", settings, options);
 `;
 

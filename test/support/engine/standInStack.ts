@@ -7,6 +7,7 @@ import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 
 import type { Subnet } from "@pulumi/aws/ec2/subnet.js";
+import type { Key } from "@pulumi/aws/kms/key.js";
 import type { Provider } from "@pulumi/aws/provider.js";
 import type { Topic } from "@pulumi/aws/sns/topic.js";
 import type * as pulumi from "@pulumi/pulumi";
@@ -35,6 +36,7 @@ export type Settings = Partial<components.EtcdClusterArgs>;
 
 type ProgramScope = typeof components & {
   readonly pulumi: typeof pulumi;
+  readonly Key: typeof Key;
   readonly Provider: typeof Provider;
   readonly Subnet: typeof Subnet;
   readonly Topic: typeof Topic;

@@ -114,7 +114,7 @@ export function addInspectCommands(program: Command): void {
     readOnly: true,
     summary: "show or check the settings that are in effect",
     description:
-      "Shows the settings that the last `pulumi up` applied, with their defaults, or only the named ones. It fails if that run did not finish, if only runs with --target or --exclude have applied them, or if a setting has another value than the given one. Names are paths, as for `pulumi config set --path`. It reads only the stack's state and history.",
+      "Shows the settings that the last `pulumi up` applied, with their defaults, or only the named ones. It fails if that run did not finish, if only runs with --target or --exclude have applied them, or if a setting has another value than the given one. `deletionProtection=true` also fails if `pulumi destroy` would delete the KMS key of the kept data, that key's policy, or the bucket or key of `backup.copyTo`. Names are paths, as for `pulumi config set --path`. It reads only the stack's state and history.",
     examples: ["settings", "settings deletionProtection=true"],
   })
     .addOption(createJsonOption())
