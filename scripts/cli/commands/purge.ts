@@ -1,23 +1,26 @@
 /** `purge`: deletes the volumes, bucket and KMS key that a destroyed cluster left behind. */
 
-import { EC2, paginateDescribeVolumes } from "@aws-sdk/client-ec2";
+import { EC2, paginateDescribeVolumes, type Volume } from "@aws-sdk/client-ec2";
 import { KMS, paginateListAliases } from "@aws-sdk/client-kms";
 import {
   paginateListBuckets,
   type S3,
   type ListObjectVersionsRequest,
-  type ObjectIdentifier,
+  type ObjectVersion,
 } from "@aws-sdk/client-s3";
 import { buildPhysicalNames } from "../../../components/contract/names/names.ts";
 import { ownerTagKeys } from "../../../components/contract/names/tags.ts";
 import { errorMessage } from "../../../components/contract/util/errorMessage.ts";
+import { listBucketBackups } from "../aws/backups.ts";
 import { createS3Client } from "../aws/bucketClient.ts";
 import { findClusterKmsKeys } from "../stateRepair/find.ts";
 import { listTaggedResources } from "../aws/inventory.ts";
+import { formatCount } from "../migration/format.ts";
 import { UsageError } from "../terminal/errors.ts";
 import { exitCodes, printProgress } from "../terminal/output.ts";
 import type { OperatorConfirmation } from "../stack/confirmation.ts";
 import { progressReporter } from "../terminal/progress.ts";
+import { formatByteSize, formatTable } from "../terminal/table.ts";
 import { getAwsClientConfig, identifyCaller } from "../aws/credentials.ts";
 import { describeTargetCluster, activateTargetCluster } from "../stack/target.ts";
 import { assertOneShellAccount, readShellRegion } from "../aws/shellConflicts.ts";
@@ -27,6 +30,9 @@ const kmsDeletionWindowDays = 7;
 
 /** A page has up to 1,000 versions, and S3 deletes about 3,500 a second under one prefix. */
 const versionPagesAtOnce = 4;
+
+/** Listing a bucket's millions of versions would hold up the plan for many minutes. */
+const versionPagesInPlan = 20;
 
 const busyS3Codes: readonly string[] = ["SlowDown", "InternalError", "ServiceUnavailable"];
 
@@ -93,14 +99,13 @@ async function listBucketNames(cluster: string): Promise<string[]> {
   return names;
 }
 
-async function listAttachedVolumeIds(client: EC2, cluster: string): Promise<string[]> {
-  const Filters = [
-    { Name: `tag:${ownerTagKeys.cluster}`, Values: [cluster] },
-    { Name: "status", Values: ["in-use"] },
-  ];
-  const { Volumes = [] } = await client.describeVolumes({ Filters });
-  return Volumes.map(({ VolumeId = "" }) => VolumeId);
+async function listClusterVolumes(client: EC2, cluster: string): Promise<Volume[]> {
+  const Filters = [{ Name: `tag:${ownerTagKeys.cluster}`, Values: [cluster] }];
+  return (await client.describeVolumes({ Filters })).Volumes ?? [];
 }
+
+const isKeyOfVolume = (key: string, { KmsKeyId = "" }: Volume): boolean =>
+  KmsKeyId.endsWith(`/${key}`);
 
 /** Finds other volumes that are encrypted with these KMS keys, and would become unreadable. */
 async function findOtherVolumesUsingKeys(
@@ -110,9 +115,10 @@ async function findOtherVolumesUsingKeys(
   const found: string[] = [];
   const Filters = [{ Name: "encrypted", Values: ["true"] }];
   for await (const { Volumes = [] } of paginateDescribeVolumes({ client }, { Filters })) {
-    for (const { VolumeId = "", KmsKeyId = "" } of Volumes) {
+    for (const volume of Volumes) {
+      const { VolumeId = "" } = volume;
       const isKept = volumes.includes(VolumeId);
-      if (!isKept && keys.some((key) => KmsKeyId.endsWith(`/${key}`))) found.push(VolumeId);
+      if (!isKept && keys.some((key) => isKeyOfVolume(key, volume))) found.push(VolumeId);
     }
   }
   return found;
@@ -121,10 +127,18 @@ async function findOtherVolumesUsingKeys(
 const listFirstIds = (ids: readonly string[]): string =>
   `${ids.slice(0, 5).join(", ")}${ids.length > 5 ? ` and ${ids.length - 5} more` : ""}`;
 
-async function findRetainedResources(cluster: string, region: string): Promise<RetainedResources> {
+async function findRetainedResources(
+  cluster: string,
+  region: string,
+  described: readonly Volume[],
+): Promise<RetainedResources> {
   const ec2 = new EC2(getAwsClientConfig());
   const tagged = (await listTaggedResources(ec2, cluster)).map(({ id }) => id);
-  const left = filterActiveResources(tagged, await listAttachedVolumeIds(ec2, cluster));
+  const attached = described.filter(({ State }) => State === "in-use");
+  const left = filterActiveResources(
+    tagged,
+    attached.map(({ VolumeId = "" }) => VolumeId),
+  );
   if (left.length > 0) {
     throw new Error(
       `${cluster} is not destroyed: ${listFirstIds(left)} still exist; run \`pulumi destroy\` first`,
@@ -163,18 +177,67 @@ async function findRetainedResources(cluster: string, region: string): Promise<R
  * Lists the bucket's first pages of versions. They are all listed before any is deleted, so that no
  * listing continues from a version that is gone.
  */
-async function listFirstVersionPages(client: S3, Bucket: string): Promise<ObjectIdentifier[][]> {
-  const pages: ObjectIdentifier[][] = [];
+async function listFirstVersionPages(
+  client: S3,
+  Bucket: string,
+  maxPages: number,
+): Promise<{ pages: ObjectVersion[][]; isComplete: boolean }> {
+  const pages: ObjectVersion[][] = [];
   let request: ListObjectVersionsRequest = { Bucket };
-  while (pages.length < versionPagesAtOnce) {
+  while (pages.length < maxPages) {
     const page = await client.listObjectVersions(request);
     const { Versions = [], DeleteMarkers = [] } = page;
     const all = [...Versions, ...DeleteMarkers];
-    if (all.length > 0) pages.push(all.map(({ Key, VersionId }) => ({ Key, VersionId })));
-    if (page.IsTruncated !== true) break;
+    if (all.length > 0) pages.push(all);
+    if (page.IsTruncated !== true) return { pages, isComplete: true };
     request = { Bucket, KeyMarker: page.NextKeyMarker, VersionIdMarker: page.NextVersionIdMarker };
   }
-  return pages;
+  return { pages, isComplete: false };
+}
+
+const formatVersionCount = (count: number): string =>
+  `${count.toLocaleString("en-US")} object versions`;
+
+/** Reads only listings, which need no KMS key. */
+async function describeBucketContents(bucket: string): Promise<string> {
+  const client = createS3Client();
+  const backups = await listBucketBackups(client, bucket, Infinity);
+  const { pages, isComplete } = await listFirstVersionPages(client, bucket, versionPagesInPlan);
+  const versions = pages.flat();
+  const backupSize = formatByteSize(backups.reduce((sum, { bytes }) => sum + bytes, 0));
+  const size = formatByteSize(versions.reduce((sum, { Size = 0 }) => sum + Size, 0));
+  const [newest] = backups;
+  const details = newest === undefined ? "" : ` (${backupSize}, the newest of ${newest.takenAt})`;
+  return `bucket, ${formatCount(backups.length, "backup")}${details}; ${size} in ${isComplete ? "all" : "just the first"} ${formatVersionCount(versions.length)}`;
+}
+
+/** One line for each resource, which begins with its id. */
+async function describePurgePlan(
+  { volumes, buckets, aliases, keys }: RetainedResources,
+  described: readonly Volume[],
+): Promise<string> {
+  const rows = volumes.map((id) => {
+    const size = described.find(({ VolumeId }) => VolumeId === id)?.Size;
+    return [id, size === undefined ? "volume" : `volume, ${size} GiB`];
+  });
+  for (const bucket of buckets) {
+    const contents = await progressReporter.during(`measuring ${bucket}`, async () =>
+      describeBucketContents(bucket),
+    );
+    rows.push([bucket, contents]);
+  }
+  const [first = [], ...others] = [
+    ...rows,
+    ...aliases.map((alias) => [alias, "KMS alias"]),
+    ...keys.map((key) => [key, "KMS key"]),
+  ];
+  return formatTable(first, others);
+}
+
+/** A retained `kmsKeyArn` is in no stack any more, so nothing else would remind its owner of it. */
+function listSparedKeyArns(described: readonly Volume[], keys: readonly string[]): string[] {
+  const others = described.filter((volume) => !keys.some((key) => isKeyOfVolume(key, volume)));
+  return [...new Set(others.flatMap(({ KmsKeyId }) => KmsKeyId ?? []))];
 }
 
 /** Deletes a bucket with every version of every object, and reports the count after each round. */
@@ -186,12 +249,13 @@ async function emptyAndDeleteBucket(
   // The bucket's policy forbids deleting the cluster record.
   await client.deleteBucketPolicy({ Bucket });
   for (;;) {
-    const pages = await listFirstVersionPages(client, Bucket);
+    const { pages } = await listFirstVersionPages(client, Bucket, versionPagesAtOnce);
     if (pages.length === 0) break;
     const answers = await Promise.all(
-      pages.map(async (Objects) =>
-        client.deleteObjects({ Bucket, Delete: { Objects, Quiet: true } }),
-      ),
+      pages.map(async (page) => {
+        const Objects = page.map(({ Key, VersionId }) => ({ Key, VersionId }));
+        return client.deleteObjects({ Bucket, Delete: { Objects, Quiet: true } });
+      }),
     );
     const errors = answers.flatMap(({ Errors = [] }) => Errors);
     const deleted = pages.flat().length - errors.length;
@@ -240,32 +304,34 @@ export async function runPurgeCommand(
   const { account } = await identifyCaller();
   if (inAccount === undefined) await assertOneShellAccount(account, region);
   printProgress(`target: ${describeTargetCluster({ cluster, account, region })}`);
-  const retained = await findRetainedResources(cluster, region);
+  const described = await listClusterVolumes(new EC2(getAwsClientConfig()), cluster);
+  const retained = await findRetainedResources(cluster, region, described);
+  for (const arn of listSparedKeyArns(described, retained.keys)) {
+    printProgress(`purge leaves the key ${arn} as it is: delete it once nothing else needs it`);
+  }
   const copies = filterRegionalCopies(cluster, region, await listBucketNames(cluster));
   for (const copy of copies) {
     printProgress(
       `the copy ${copy} stays: \`etcd-cluster runbook delete-the-second-regions-copy\``,
     );
   }
-  const all = Object.values(retained).flat() as string[];
-  if (all.length === 0) {
+  if (Object.values(retained).flat().length === 0) {
     process.stdout.write(`nothing is left of cluster ${cluster} in this account and ${region}\n`);
     return 0;
   }
-  process.stdout.write(`${all.join("\n")}\n`);
+  process.stdout.write(`${await describePurgePlan(retained, described)}\n`);
   if (!(await confirmation.ask(cluster, "delete them, with all data and backups"))) {
     return exitCodes.notConfirmed;
   }
   let versions = 0;
-  const describeCount = (): string => `${versions.toLocaleString("en-US")} object versions`;
   await progressReporter.during(
-    () => `deleting: ${describeCount()} so far`,
+    () => `deleting: ${formatVersionCount(versions)} so far`,
     async () =>
       deleteRetainedResources(retained, (more) => {
         versions += more;
       }),
   );
-  if (versions > 0) printProgress(`deleted ${describeCount()}`);
+  if (versions > 0) printProgress(`deleted ${formatVersionCount(versions)}`);
   const key =
     retained.keys.length === 0 ? "" : `; AWS deletes the key in ${kmsDeletionWindowDays} days`;
   const condition =

@@ -28,7 +28,7 @@ export function addStackCommands(program: Command): void {
   defineCommand(program, "purge <cluster>", {
     summary: "delete the volumes, bucket and key that a destroyed cluster left",
     description:
-      "Permanently deletes what deletionProtection kept of a destroyed cluster: its volumes, its bucket with every backup, and its KMS key. It refuses while anything else of that cluster exists, or another volume needs the key. Needs no stack.",
+      "Permanently deletes what deletionProtection kept of a destroyed cluster: its volumes, its bucket with every backup, and its KMS key, unless that is your own `kmsKeyArn`. It first lists them, with their sizes and the number of backups. It refuses while anything else of that cluster exists, or another volume needs the key. Needs no stack.",
     examples: ["purge etcd-old --region eu-central-1"],
   })
     .option("--region <region>", "the cluster's region (default: from your AWS configuration)")

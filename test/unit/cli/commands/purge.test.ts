@@ -99,6 +99,7 @@ async function purgeBucket(refuse: (key: string) => string | undefined) {
   let calls = "";
   shell.replies.set("GET", ({ url = "" }) => {
     const query = new URL(url, "http://s3").searchParams;
+    if (query.has("list-type")) return [200, "<R></R>"];
     if (!query.has("versions")) {
       return [200, `<R><Buckets><Bucket><Name>${bucket}</Name></Bucket></Buckets></R>`];
     }
@@ -125,13 +126,17 @@ async function purgeBucket(refuse: (key: string) => string | undefined) {
   return { exitCode, calls, left: left.size, stdout, last: stderr.split("\n").at(-1) };
 }
 
+/** The plan lists all 11 pages. */
+const planCalls = "L".repeat(11);
+const plan = `${bucket}  bucket, 0 backups; 0 B in all 21 object versions`;
+
 test("four pages are deleted at once and counted, and what a busy S3 skips is tried again", async () => {
   const busy = new Set(["k11"]);
   assert.deepEqual(await purgeBucket((key) => (busy.delete(key) ? "SlowDown" : undefined)), {
     exitCode: 0,
-    calls: "LLLLDDDDLLLLDDDDLLLDDDL",
+    calls: `${planCalls}LLLLDDDDLLLLDDDDLLLDDDL`,
     left: 0,
-    stdout: `${bucket}\n\ndeleted. The name dev can be used again`,
+    stdout: `${plan}\n\ndeleted. The name dev can be used again`,
     last: "deleted 21 object versions",
   });
 });
@@ -143,13 +148,65 @@ for (const [code, calls, left] of [
   test(`a version that S3 always refuses with ${code} ends the run`, async () => {
     assert.deepEqual(await purgeBucket((key) => (key === "k11" ? code : undefined)), {
       exitCode: 1,
-      calls,
+      calls: planCalls + calls,
       left,
-      stdout: bucket,
+      stdout: plan,
       last: `etcd-cluster: ${bucket}: 1 objects cannot be deleted, first k11: no; run this again to continue`,
     });
   });
 }
+
+test("the plan gives sizes, counts backups, names a key that stays, and ends on a huge bucket", async () => {
+  shell.reset([]);
+  const formatKeyArn = (id: string) => `arn:aws:kms:eu-central-1:${staging}:key/${id}`;
+  const volumes = Object.entries({ "vol-1": "own", "vol-2": "theirs", "vol-3": "theirs" });
+  const tag = `<key>${ownerTagKeys.cluster}</key><value>dev</value>`;
+  const tags = volumes.map(([id]) => `<item><resourceId>${id}</resourceId>${tag}</item>`);
+  const described = volumes.map(
+    ([id, key], at) =>
+      `<item><volumeId>${id}</volumeId><size>${20 + at}</size><status>available</status><kmsKeyId>${formatKeyArn(key)}</kmsKeyId></item>`,
+  );
+  shell.replies.set("DescribeTags", () => [200, `<R><tagSet>${tags.join("")}</tagSet></R>`]);
+  shell.replies.set("DescribeVolumes", () => [
+    200,
+    `<R><volumeSet>${described.join("")}</volumeSet></R>`,
+  ]);
+  shell.results.set("ListKeys", JSON.stringify({ Keys: [{ KeyId: "own" }] }));
+  shell.results.set(
+    "ListResourceTags",
+    JSON.stringify({ Tags: [{ TagKey: ownerTagKeys.cluster, TagValue: "dev" }] }),
+  );
+  shell.results.set("DescribeKey", JSON.stringify({ KeyMetadata: { KeyState: "Enabled" } }));
+  const backups = [1, 2].map(
+    (n) =>
+      `<Contents><Key>backups/m${n}/g00000${n}-t0000000002-i0000000000000042-r0000000000000017-2026010${n}T030405Z-${"a".repeat(64)}.db</Key><Size>${2 ** 20}</Size></Contents>`,
+  );
+  const endlessPage = `<Version><Key>k</Key><Size>${2 ** 30}</Size></Version><IsTruncated>true</IsTruncated>`;
+  shell.replies.set("GET", ({ url = "" }) => {
+    const query = new URL(url, "http://s3").searchParams;
+    if (query.has("list-type")) return [200, `<R>${backups.join("")}</R>`];
+    if (query.has("versions")) return [200, `<R>${endlessPage}</R>`];
+    return [200, `<R><Buckets><Bucket><Name>${bucket}</Name></Bucket></Buckets></R>`];
+  });
+  shell.replies.set("DeleteVolume", () => [403, ""]);
+  const { stdout, stderr } = await executePurge();
+  assert.deepEqual(
+    stdout.split("\n").map((line) => line.split(/ {2,}/)),
+    [
+      ["vol-1", "volume, 20 GiB"],
+      ["vol-2", "volume, 21 GiB"],
+      ["vol-3", "volume, 22 GiB"],
+      [
+        bucket,
+        "bucket, 2 backups (2.0 MiB, the newest of 2026-01-02T03:04:05Z); 20 GiB in just the first 20 object versions",
+      ],
+      ["own", "KMS key"],
+    ],
+  );
+  assert.deepEqual(stderr.match(/purge leaves.*/g), [
+    `purge leaves the key ${formatKeyArn("theirs")} as it is: delete it once nothing else needs it`,
+  ]);
+});
 
 test("tags that only linger after `pulumi destroy` are skipped", async () => {
   assert.deepEqual(
