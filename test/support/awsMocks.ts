@@ -90,6 +90,7 @@ export const outputs: Outputs = {
     noOutputs,
   "aws:s3/bucketPublicAccessBlock:BucketPublicAccessBlock": noOutputs,
   "aws:s3/bucketPolicy:BucketPolicy": noOutputs,
+  "aws:s3/bucketObjectLockConfiguration:BucketObjectLockConfiguration": noOutputs,
   "aws:s3/bucketLifecycleConfiguration:BucketLifecycleConfiguration": noOutputs,
   "aws:s3/bucketOwnershipControls:BucketOwnershipControls": noOutputs,
   "aws:s3/bucketReplicationConfig:BucketReplicationConfig": noOutputs,

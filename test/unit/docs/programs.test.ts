@@ -41,6 +41,22 @@ test.each(stackFiles)("%s", async (file) => {
   expectFitToRun(await recordProgram(readExample(file)));
 });
 
+test.each([
+  ["existing-vpc", undefined, true],
+  ["existing-vpc", "false", false],
+  ["locked-copy", undefined, true],
+  ["locked-copy", "false", false],
+])("%s with deletionProtection %s: whether its key is retained", async (name, value, isKept) => {
+  const program = readExample(`examples/${name}/Pulumi.dev.yaml`);
+  const config = { ...program.config };
+  if (value === undefined) delete config["etcd-cluster:deletionProtection"];
+  else config["etcd-cluster:deletionProtection"] = value;
+  const found = await recordProgram({ ...program, config });
+  for (const type of ["aws:kms/key:Key", "aws:s3/bucket:Bucket"]) {
+    expect(found.all(type).map(({ retainOnDelete }) => retainOnDelete)).toEqual([isKept]);
+  }
+});
+
 test("examples/kubernetes without its settings for trying it out", async () => {
   const config = { "aws:region": "eu-central-1", "etcd-cluster:adminCidrs": '["198.18.0.0/15"]' };
   const program = readExample("examples/kubernetes/Pulumi.dev.yaml");
