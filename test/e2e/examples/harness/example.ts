@@ -25,6 +25,8 @@ export interface ExampleOptions {
   readonly stackName?: string;
   /** What is done before the first `up`. */
   readonly prepare?: Body;
+  /** Destroys the stack, in place of a plain `pulumi destroy`. */
+  readonly destroy?: Body;
   /** What is done after `destroy`, before the account must be as it was. */
   readonly finish?: Body;
   /** Time limit of its first `up`, in seconds; 600 by default. */
@@ -78,7 +80,7 @@ export function example(name: string, body: Body, options: ExampleOptions = {}):
       await timed("up", () => stack.up(options.upSeconds));
       await timed("the test", () => body(stack, context));
       await timed("up without a change", () => stack.upWithoutChange());
-      await timed("destroy", () => stack.destroy());
+      await timed("destroy", () => options.destroy?.(stack, context) ?? stack.destroy());
       await options.finish?.(stack, context);
       // The lab's world follows the records of the API within moments.
       await waitFor("nothing that destroy left", 30, async () => {
