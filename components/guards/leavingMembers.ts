@@ -1,4 +1,4 @@
-/** Finds the members that leave, and keeps a run from deleting their resources while they vote. */
+/** Keeps a run from deleting the resources of members that still vote. */
 
 import type * as command from "@pulumi/command";
 import type * as pulumi from "@pulumi/pulumi";
@@ -6,24 +6,8 @@ import type * as pulumi from "@pulumi/pulumi";
 import { readResult } from "../engine/order.ts";
 import { abortProgram } from "../engine/refusal.ts";
 import { isStaleOutput } from "../engine/runOutcome.ts";
-import { planMemberRemovals, type MemberRemovals } from "../plan/changes/removedMembers.ts";
-import type { RecordedClusterState } from "../plan/changes/runRecords.ts";
 import { listMemberNames } from "../plan/network/layout.ts";
-import type { AwsInventory } from "./inventory.ts";
 import type { ApprovedDeployment } from "./transition.ts";
-
-/** Where the state does not say which members were removed, their objects in the bucket do. */
-export async function findMemberRemovals(
-  inventory: AwsInventory,
-  bucket: string,
-  { members, memberNames, removedMembers }: RecordedClusterState,
-  size: number,
-): Promise<MemberRemovals> {
-  const isUnrecorded = removedMembers === undefined && memberNames.length > 0;
-  const writers = isUnrecorded ? await inventory.listMembersWithData(bucket) : [];
-  const others = [...members.map(({ name }) => name), ...writers];
-  return planMemberRemovals(removedMembers ?? {}, others, size);
-}
 
 /**
  * Aborts a run in which members leave, unless `resize` has removed them from the cluster. The

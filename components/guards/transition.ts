@@ -45,7 +45,7 @@ import type { OperatorOptions } from "../contract/access/operatorOptions.ts";
 import type { RecordedClusterState, RunDescription } from "../plan/changes/runRecords.ts";
 import { planMemberRemovals, type MemberRemovals } from "../plan/changes/removedMembers.ts";
 import { appendKeys, checkUnfinishedKeys } from "../plan/changes/unfinishedKeys.ts";
-import { findMemberRemovals } from "./leavingMembers.ts";
+import { findMemberRemovals } from "./removedMembers.ts";
 import { approveMemberVolumes, noApprovedVolumes, type ApprovedVolumes } from "./memberVolumes.ts";
 import { checkHostedZoneTagLimit } from "../plan/settings/zoneTags.ts";
 import { checkProviderRegion } from "./providerRegion.ts";

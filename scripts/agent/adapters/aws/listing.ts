@@ -7,8 +7,8 @@ import type { AwsClients } from "./clients.ts";
 export interface ListedObject {
   readonly key: string;
   readonly bytes: number;
-  /** By S3's clock, in milliseconds since 1970. */
-  readonly storedAt: number;
+  /** By S3's clock, in milliseconds since 1970; absent in the listing of an import. */
+  readonly storedAt?: number | undefined;
 }
 
 /** Which keys under a prefix are needed. */
@@ -63,7 +63,7 @@ export async function listObjects(
       }),
     );
     for (const { Key, Size: bytes = 0, LastModified } of page.Contents ?? []) {
-      const storedAt = Number(LastModified);
+      const storedAt = LastModified?.getTime();
       if (Key !== undefined) objects.push({ key: Key.slice(folder.length), bytes, storedAt });
     }
     token = page.NextContinuationToken;

@@ -23,7 +23,7 @@ export function hasUpgradeGraceEnded(
 /** An object's key, and when it was stored by S3's clock, in milliseconds since 1970. */
 export interface DatedObject {
   readonly key: string;
-  readonly storedAt: number;
+  readonly storedAt?: number | undefined;
 }
 
 /**
@@ -33,7 +33,9 @@ export interface DatedObject {
  */
 export function selectExpirableSources(
   sources: readonly DatedObject[],
-  proven: DatedObject,
+  { storedAt: provenAt = 0 }: DatedObject,
 ): string[] {
-  return sources.filter(({ storedAt }) => proven.storedAt - storedAt > dayMs).map(({ key }) => key);
+  return sources
+    .filter(({ storedAt = provenAt }) => provenAt - storedAt > dayMs)
+    .map(({ key }) => key);
 }
