@@ -13,6 +13,7 @@ import {
   buildBucketLifecycleRules,
   buildReplicaLifecycleRules,
 } from "../../../components/plan/bucketLifecycle.ts";
+import { setApiFaultSeed } from "../../../lab/cli/fault/actions.ts";
 import { waitFor } from "../../support/poll.ts";
 import { BucketView } from "../faults/harness/bucket.ts";
 import { Cluster, defaultsStack } from "../faults/harness/cluster.ts";
@@ -73,7 +74,7 @@ async function assertRules(removedMembers: string[]): Promise<void> {
       ]),
       buildRules(30, removedMembers).map(({ id, filter, expiration }) => [
         id,
-        "and" in filter ? filter.and?.prefix : filter.prefix,
+        "and" in filter ? filter.and.prefix : filter.prefix,
         expiration && "days" in expiration ? expiration.days : undefined,
       ]),
     );
@@ -88,6 +89,8 @@ async function countBackupsAfterShrink(): Promise<number> {
 
 before(async () => {
   stack = await RollStack.up({ ...defaultsStack, settings });
+  // One run of upkeep has to do all of its work.
+  await setApiFaultSeed(undefined);
   original = stack.cluster.bucketView();
   replica = new BucketView(secondRegion, (await pulumi("stack", "output", "backupCopy")).trim());
   await command("etcdctl", "--", "put", "/secret", "deleted-later");
