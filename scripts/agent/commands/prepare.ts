@@ -7,9 +7,11 @@ import { stat } from "node:fs/promises";
 
 import { z } from "zod";
 
+import { getHttpStatus } from "../../../components/contract/util/httpStatus.ts";
 import { NonRetryableError } from "../../../components/contract/util/retry.ts";
 import { bucketKeys } from "../../../components/contract/names/storage.ts";
 import { requireClusterRecord } from "../adapters/aws/recordStore.ts";
+import type { Bucket } from "../adapters/aws/s3.ts";
 import { readDatabase } from "../adapters/datadir/database.ts";
 import { cleanImportedSnapshot } from "../adapters/datadir/importedSnapshot.ts";
 import { hasMoveAlarm } from "../adapters/datadir/moveAlarm.ts";
@@ -21,6 +23,7 @@ import {
 import { getQuotaBytes } from "../adapters/machine/etcdEnvironment.ts";
 import { readFileIfExists, writeFileDurably } from "../adapters/os/files.ts";
 import { paths } from "../adapters/os/paths.ts";
+import { buildAccessMetadata } from "../backup/accessMetadata.ts";
 import { sumArchivedLogBytes } from "../cluster/logArchive.ts";
 import type { LogPosition } from "../cluster/logPosition.ts";
 import { storedSourceSchema, type ClusterRecord } from "../cluster/record.ts";
@@ -74,8 +77,8 @@ export async function prepareRestoreSource(
   const { config } = await loadApprovedState(machine);
   const { bucket } = machine;
   const { record } = await requireClusterRecord(bucket);
-  const isWanted = (rank: ArchivedEntryPosition): boolean =>
-    request.again || !isGenerationSource(record, rank);
+  const isWanted = async (data: SourceIdentity): Promise<boolean> =>
+    request.again || !(await isGenerationSource(bucket, record, data));
   const source =
     "uid" in request
       ? await withReplayWorkDir(
@@ -131,16 +134,36 @@ export async function readPreparedSource(sha256: string): Promise<VerifiedSource
 /** The term of an entry in the log archive is not known before it is read. */
 type ArchivedEntryPosition = Omit<LogPosition, "term"> & { readonly term?: number };
 
-function isGenerationSource(
+/** The metadata in which an imported source has its cluster's uid and its revision there. */
+const importOriginField = "imported-from";
+
+/** Every import ranks as generation 1, so its rank alone does not tell it from other data. */
+interface SourceIdentity {
+  readonly rank: ArchivedEntryPosition;
+  /** Set for a copy in this cluster's bucket. */
+  readonly key?: string;
+  /** Set for an import. */
+  readonly origin?: string;
+}
+
+async function isGenerationSource(
+  bucket: Bucket,
   { source }: ClusterRecord,
-  { generation, term, index }: ArchivedEntryPosition,
-): boolean {
-  return (
+  { rank: { generation, term, index }, key, origin }: SourceIdentity,
+): Promise<boolean> {
+  const hasSameRank =
     source.kind === "snapshot" &&
     source.rank.generation === generation &&
     source.rank.term === (term ?? source.rank.term) &&
-    source.rank.index === index
-  );
+    source.rank.index === index;
+  if (!hasSameRank) return false;
+  if (generation > 1 || key === source.key) return true;
+  const head = await bucket.head(source.key).catch((error: unknown) => {
+    // A source expires some time after its generation has a proven backup.
+    if (getHttpStatus(error) === 404) return undefined;
+    throw error;
+  });
+  return head?.metadata[importOriginField] === origin;
 }
 
 async function prepareLocalSource(
@@ -148,7 +171,7 @@ async function prepareLocalSource(
   record: ClusterRecord,
   request: Exclude<PrepareRestoreRequest, { uid: string }>,
   workDir: ReplayWorkDir,
-  isWanted: (rank: ArchivedEntryPosition) => boolean,
+  isWanted: (data: SourceIdentity) => Promise<boolean>,
 ): Promise<VerifiedSource | undefined> {
   const context = { machine, processState: new RecoveryCache() };
   const { chosen } = await listRestoreCandidates(context, record, [], request);
@@ -158,7 +181,8 @@ async function prepareLocalSource(
   }
   const copy = source.kind === "backup" ? source.backup : source;
   const { index } = request.cut ?? ("upTo" in source ? source.upTo : copy.rank);
-  if (!isWanted({ generation: copy.rank.generation, index })) return undefined;
+  const rank = { generation: copy.rank.generation, index };
+  if (!(await isWanted({ rank, key: copy.key }))) return undefined;
   const log = source.kind === "backup" ? (source.backup.journal ?? []) : [];
   await workDir.checkRoom?.(copy, sumArchivedLogBytes(copy.rank, log, index));
   const proven = await makeSourceFromBucket(context, source, workDir.folder);
@@ -176,16 +200,18 @@ async function prepareImportedSource(
   record: ClusterRecord,
   request: Extract<PrepareRestoreRequest, { uid: string }>,
   workDir: ReplayWorkDir,
-  isWanted: (rank: ArchivedEntryPosition) => boolean,
+  isWanted: (data: SourceIdentity) => Promise<boolean>,
 ): Promise<VerifiedSource | undefined> {
   const { uid } = request;
   const pruning = { ...workDir, prunes: true };
   const snapshot = await ("listing" in request
     ? buildSnapshotAtPoint(machine.bucket, request, pruning)
     : buildImportedSnapshot(machine.bucket, uid, pruning, request.key));
-  const { term, consistentIndex } = await readDatabase(snapshot.file);
+  const { term, consistentIndex, revision = 1n } = await readDatabase(snapshot.file);
   const rank = { generation: 1, term: Number(term), index: Number(consistentIndex) };
-  if (!isWanted(rank)) return undefined;
+  const origin = `${uid}/${revision}`;
+  if (!(await isWanted({ rank, origin }))) return undefined;
   const cleaned = await cleanImportedSnapshot(snapshot, uid === record.clusterUid, workDir.log);
-  return uploadAndVerifySource({ machine }, cleaned, rank, workDir.folder);
+  const metadata = { ...(await buildAccessMetadata(cleaned.file)), [importOriginField]: origin };
+  return uploadAndVerifySource({ machine }, { ...cleaned, metadata }, rank, workDir.folder);
 }

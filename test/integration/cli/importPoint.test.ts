@@ -8,11 +8,15 @@ import { randomUUID } from "node:crypto";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, beforeEach, mock, test } from "node:test";
-import { buildAgentArgv } from "../../../components/contract/api/agentApi.ts";
+import {
+  buildAgentArgv,
+  type AgentCommandOptions,
+} from "../../../components/contract/api/agentApi.ts";
 import * as responses from "../../../components/contract/api/agentResponses.ts";
 import type { RestorePointRequest } from "../../../components/contract/api/pointRequest.ts";
 import { bucketKeys } from "../../../components/contract/names/storage.ts";
 import { readStoredAuthState } from "../../../scripts/agent/adapters/datadir/authBuckets.ts";
+import { readDatabase } from "../../../scripts/agent/adapters/datadir/database.ts";
 import { readRevisionsAfter } from "../../../scripts/agent/adapters/datadir/revisions.ts";
 import { buildArchiveKey, parseArchiveKey } from "../../../scripts/agent/cluster/archiveKey.ts";
 import { parseBackupKey } from "../../../scripts/agent/cluster/backupKey.ts";
@@ -145,7 +149,7 @@ async function restore(request: RestorePointRequest, change?: Partial<PointImpor
   }
   // etcdutl raises the revisions with an entry that has no key.
   keys.delete("");
-  return { ...found, keys: Object.fromEntries(keys), file };
+  return { ...found, keys: Object.fromEntries(keys), file, source };
 }
 
 test("the moment before a deletion has every key and no user, though a restore followed", async () => {
@@ -265,4 +269,39 @@ test("the agent refuses a cut without its listing, and never takes the backup al
     ...buildAgentArgv("prepare", { uid: attempt.uid, ...cut }),
   );
   assert.equal(exitCode, 2);
+});
+
+test("only the same data counts as restored already, not other data at the same entry", async (t) => {
+  const stored = own.cloud.objects.get(bucketKeys.record) ?? assert.fail();
+  t.after(() => own.cloud.objects.set(bucketKeys.record, stored));
+  const readRank = async (file: string) => {
+    const { term, consistentIndex } = await readDatabase(file);
+    return { generation: 1, term: Number(term), index: Number(consistentIndex) };
+  };
+  const first = await restore({ at: middle.at });
+  const rank = await readRank(first.file);
+  const source = { kind: "snapshot", ...first.source, rank, bump: 1 };
+  const record = { ...(JSON.parse(stored.toString()) as object), generation: 2, source };
+  own.cloud.objects.set(bucketKeys.record, Buffer.from(JSON.stringify(record)));
+  const { attempt, listing, point } = first;
+  const cut = { copy: point.copy, "up-to": point.upTo, revision: point.revision };
+  const prepare = async (options: AgentCommandOptions<"prepare", string | number>) =>
+    responses.prepareResponseSchema.parse(await callAgent(buildAgentArgv("prepare", options)));
+  assert.deepEqual(await prepare({ uid: attempt.uid, listing, ...cut }), {});
+  assert.deepEqual(await prepare({ copy: source.key }), {});
+
+  // A replay adds entries of its own, and so ends where the backup after the deletion does.
+  const later = (await findPoint({ beforeRevision: afterDeletion.revision + 1 })).attempt.backup;
+  assert.deepEqual(later.rank, rank);
+  assert.ok((await prepare({ uid: attempt.uid, copy: later.key })).source);
+
+  // This cluster's own first generation may have a backup at that entry too.
+  own.cloud.objects.set(later.key, history.get(later.key) ?? assert.fail());
+  t.after(() => own.cloud.objects.delete(later.key));
+  assert.ok((await prepare({ copy: later.key })).source);
+
+  // So may a third cluster.
+  const third = buildRollCallRecord({ clusterUid: randomUUID(), generation: 2 });
+  theirs.objects.set(bucketKeys.record, Buffer.from(JSON.stringify(third)));
+  await restore({ at: middle.at });
 });
