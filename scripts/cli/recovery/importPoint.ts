@@ -205,13 +205,15 @@ export function describePointImport(attempt: PointImport): string {
 /** The other cluster's later writes are no loss: it keeps them, and this cluster never had them. */
 export function describeImportedPoint({ point, attempt }: FoundImportedPoint): string {
   const { request, backup, log } = attempt;
-  const { revision, generation, boundary, lost } = point;
+  const { revision, generation, upTo, boundary, lost } = point;
   const at = "at" in request ? String(request.at) : undefined;
-  const endsAt = log.at(-1)?.committedAt ?? backup.takenAt;
+  const isAtEnd = at !== undefined && lost.entries === 0;
+  // The member ignores objects whose uploader no majority has reported as leader.
+  const endsAt = log.find(({ rank }) => rank.index === upTo)?.committedAt ?? backup.takenAt;
   return [
     `${describeTakenData(attempt)}: its revision ${revision} of generation ${generation}`,
     ...describeRestoreBoundary(boundary, at, false),
-    ...(at !== undefined && lost.entries === 0
+    ...(isAtEnd
       ? [
           `WARNING: what that bucket has of generation ${generation} ends at ${formatIsoTime(endsAt)}. If that cluster had writes between then and --at, they are missing`,
         ]

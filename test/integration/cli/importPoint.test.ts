@@ -246,6 +246,18 @@ test("a time in a generation without an earlier backup does not get the generati
   await assert.rejects(findPoint({ at: second.at }), /generation 2 had begun by then/);
 });
 
+test("the warning gives the end of the log that counts, not of a follower's uploads", async () => {
+  const ignored = log.filter(({ committedAt }) => committedAt > second.at);
+  for (const object of ignored) {
+    const key = buildArchiveKey({ ...object, member: "m2" });
+    theirs.objects.set(key, history.get(object.key) ?? assert.fail());
+    theirs.objects.delete(object.key);
+  }
+  const { plan } = await findPoint({ at: last.at });
+  const [, end = ""] = /generation 2 ends at (\S+Z)/.exec(plan) ?? [];
+  assert.ok(Date.parse(end) <= second.at, plan);
+});
+
 test("a replica's log counts without the report of its leader", async () => {
   deleteTheirs((key) => key.includes("/leaders/"));
   assert.deepEqual((await restore({ at: second.at })).keys, second.keys);
