@@ -7,7 +7,7 @@
 import { z } from "zod";
 
 export const importListingSchema = z.array(
-  z.object({ key: z.string(), bytes: z.int().min(0), isCopied: z.boolean() }),
+  z.object({ key: z.string(), bytes: z.int().min(0), storedAt: z.int(), isCopied: z.boolean() }),
 );
 
 export type ImportListing = z.infer<typeof importListingSchema>;

@@ -14,6 +14,7 @@ import {
   lookAheadLimits,
   type RestorePointRequest,
 } from "../../../components/contract/api/pointRequest.ts";
+import { bucketKeys } from "../../../components/contract/names/storage.ts";
 import { NonRetryableError } from "../../../components/contract/util/retry.ts";
 import type { Bucket } from "../adapters/aws/s3.ts";
 import { retryWhileThrottled } from "../adapters/aws/throttling.ts";
@@ -22,6 +23,7 @@ import { listBackups } from "../backup/store.ts";
 import type { LogArchiveObject } from "../cluster/archiveKey.ts";
 import type { BackupInfo } from "../cluster/backupKey.ts";
 import type { AttributedRevision } from "../cluster/keyHistory.ts";
+import { buildLeaderReportPrefix } from "../cluster/leaderReports.ts";
 import { findLastIndexWithinLimits, findGaplessLog } from "../cluster/logArchive.ts";
 import { compareLogPositions, type LogPosition } from "../cluster/logPosition.ts";
 import { findEndOfNextUpload, listEntryTimes } from "./commitTimes.ts";
@@ -243,8 +245,8 @@ function selectNearbyRevisions(
 }
 
 /**
- * Refuses a time between a new generation's first write and its first backup, which comes slightly
- * later.
+ * Refuses a time between the beginning of a later generation and its oldest backup. That is a
+ * moment, until the generation's early backups and log expire. Its leader reports never do.
  */
 async function refuseLaterGeneration(
   bucket: Bucket,
@@ -253,11 +255,19 @@ async function refuseLaterGeneration(
   at: number,
 ): Promise<void> {
   const next = { generation: rank.generation + 1, term: 0, index: 0 };
+  const [log, ...reports] = await Promise.all([
+    listLeaderObjects(bucket, cluster, next, 0),
+    ...cluster.roster.map(async ({ name }) => {
+      const after = buildLeaderReportPrefix(name, next.generation);
+      return (await bucket.list(bucketKeys.leaderReports(name), { after })).objects;
+    }),
+  ]);
   if (
-    (await listLeaderObjects(bucket, cluster, next, 0)).some(({ committedAt }) => committedAt <= at)
+    log.some(({ committedAt }) => committedAt <= at) ||
+    reports.flat().some(({ storedAt = Infinity }) => storedAt <= at)
   ) {
     throw new NonRetryableError(
-      `generation ${next.generation} had begun by then, but its first backup is newer: choose a time after that backup, or before the generation`,
+      `generation ${next.generation} had begun by then, but its oldest backup is newer: choose a time after that backup, or before the generation`,
     );
   }
 }

@@ -85,9 +85,7 @@ async function listLogForPoint(
   const own = formatGeneration(backup.rank.generation);
   // The next generation's first objects tell whether it had begun at a time.
   const next = formatGeneration(backup.rank.generation + 1);
-  const reports = allMemberNames.flatMap((member) =>
-    [own, next].map((generation) => bucketKeys.leaderReports(member) + generation),
-  );
+  const reports = allMemberNames.map(bucketKeys.leaderReports);
   const [objects, ...evidence] = await progressReporter.during(`listing ${from}`, async () =>
     Promise.all([
       listLogUntil(start, own, backup.position, buildPastPointTest(backup, later, request)),
@@ -171,7 +169,12 @@ async function copyPointObjects(attempt: PointImport): Promise<string> {
   const objects = [...earlier.slice(0, earlier.indexOf(backup) + 1), ...log.slice(0, logCount)];
   await copyToImportPrefix(clients, from, { bucket: to, uid, objects });
   const listing: ImportListing = [...objects, ...log.slice(logCount), ...later, ...evidence].map(
-    ({ key, bytes }, place) => ({ key, bytes, isCopied: place < objects.length }),
+    ({ key, bytes, modifiedAt }, place) => ({
+      key,
+      bytes,
+      storedAt: modifiedAt,
+      isCopied: place < objects.length,
+    }),
   );
   const body = Buffer.from(JSON.stringify(listing));
   const sha256 = createHash("sha256").update(body).digest("hex");

@@ -80,6 +80,7 @@ fakeMountedVolume(own.root("m1"), "vol-00000001");
 mock.method(process.stderr, "write", () => true);
 
 const theirs = new FakeS3();
+for (const [key, time] of other.s3.modifiedAt) theirs.modifiedAt.set(key, time);
 own.cloud.otherBuckets.set("theirs", theirs);
 const backups = [...history.keys()].sort().flatMap((key) => parseBackupKey(key) ?? []);
 const [firstBackup = assert.fail(), secondBackup = assert.fail()] = backups;
@@ -243,6 +244,14 @@ test("a time in a gap is refused, also if only a later backup shows the gap", as
 
 test("a time in a generation without an earlier backup does not get the generation before", async () => {
   deleteTheirs((key) => key.startsWith("backups/m1/g000002-"));
+  await assert.rejects(findPoint({ at: second.at }), /generation 2 had begun by then/);
+});
+
+test("a time in a generation whose beginning has expired does not get the generation before", async () => {
+  const isExpired = (key: string): boolean =>
+    key.startsWith("backups/m1/g000002-") ||
+    (parseArchiveKey(key)?.committedAt ?? Infinity) <= second.at;
+  deleteTheirs(isExpired);
   await assert.rejects(findPoint({ at: second.at }), /generation 2 had begun by then/);
 });
 

@@ -134,7 +134,9 @@ export async function startArchivedCluster(version?: EtcdVersion) {
     const logFolder = join(member.data, "member", "wal");
     while (!signal.aborted) {
       const term = Number((await status()).raftTerm);
-      s3.objects.set(buildLeaderReportKey({ ...own, term, leader: "m1" }), Buffer.alloc(0));
+      const report = buildLeaderReportKey({ ...own, term, leader: "m1" });
+      s3.objects.set(report, Buffer.alloc(0));
+      s3.modifiedAt.set(report, new Date());
       await uploadLogArchive({ ...task, bucket, logFolder, reached }).catch(() => undefined);
       await sleep(100);
     }

@@ -7,7 +7,7 @@ import type { AwsClients } from "./clients.ts";
 export interface ListedObject {
   readonly key: string;
   readonly bytes: number;
-  /** By S3's clock, in milliseconds since 1970; absent in the listing of an import. */
+  /** By S3's clock, in milliseconds since 1970. */
   readonly storedAt?: number | undefined;
 }
 
