@@ -58,6 +58,13 @@ describe("a member's role and the journal", () => {
   it("still reads it where the setting is off: the newest writes may be there, and members that are not updated yet look for them", () => {
     expect(aboutTheJournal(false)).toEqual([
       ["s3:GetObject", `${member.bucketArn}/journal/*`, undefined],
+      // It can let its old log expire, but add none.
+      [
+        "s3:PutObject",
+        `${member.bucketArn}/journal/m1/marked/*`,
+        { Null: { "s3:if-none-match": "false" } },
+      ],
+      aboutTheJournal(true)[2],
     ]);
     expect(buildMemberRolePolicy({ ...member, journal: false })).toEqual(
       buildMemberRolePolicy(member),

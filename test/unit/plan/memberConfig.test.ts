@@ -119,7 +119,7 @@ describe("a member's desired state", () => {
     ],
     ["backups without a pause", { ...config, backup: { ...config.backup, everyMinutes: 0 } }],
     ["one backup only", { ...config, backup: { ...config.backup, keepLast: 1 } }],
-    ["an unknown setting", { ...config, backup: { ...config.backup, keepDays: 30 } }],
+    ["an unknown setting", { ...config, backup: { ...config.backup, keepWeeks: 4 } }],
     [
       "a volume given up at once",
       { ...config, recovery: { ...config.recovery, volumeLossSeconds: 1 } },

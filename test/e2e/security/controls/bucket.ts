@@ -173,21 +173,24 @@ export const bucketControls: readonly Control<DeclaredResources>[] = [
       // Only S3 writes to the copy.
       ...checkBucketDenies(resources, "unconditional writes under control/", primaryBucketPattern),
       ...checkEachResource(resources, [resourceTypes.lifecycle], {
-        "for backups, etcd's log, events, members' logs, and reports that were replaced, only": (
-          one,
-        ) =>
-          ((one.inputs["rules"] ?? []) as unknown[]).every((rule) => {
-            const prefix = getAtPath(rule, "filter.prefix") ?? getAtPath(rule, "filter.and.prefix");
-            const replaced = getAtPath(rule, "noncurrentVersionExpiration");
-            return (
-              prefix === "events/" ||
-              prefix === "logs/" ||
-              prefix === "backups/" ||
-              String(prefix).startsWith("journal/") ||
-              (getAtPath(rule, "expiration") === undefined &&
-                (replaced === undefined || prefix === "control/reports/"))
-            );
-          }),
+        "for backups, etcd's log, events, members' logs, tagged sources, and reports that were replaced, only":
+          (one) =>
+            ((one.inputs["rules"] ?? []) as unknown[]).every((rule) => {
+              const prefix =
+                getAtPath(rule, "filter.prefix") ?? getAtPath(rule, "filter.and.prefix");
+              const replaced = getAtPath(rule, "noncurrentVersionExpiration");
+              return (
+                prefix === "events/" ||
+                prefix === "logs/" ||
+                String(prefix).startsWith("backups/") ||
+                (prefix === "control/sources/" &&
+                  (getAtPath(rule, "filter.and.tags") !== undefined ||
+                    getAtPath(rule, "expiration.days") === undefined)) ||
+                String(prefix).startsWith("journal/") ||
+                (getAtPath(rule, "expiration") === undefined &&
+                  (replaced === undefined || prefix === "control/reports/"))
+              );
+            }),
       }),
     ],
     mutants: {
@@ -201,6 +204,12 @@ export const bucketControls: readonly Control<DeclaredResources>[] = [
         resourceTypes.lifecycle,
         "rules.3.expiration",
         { days: 1 },
+        primaryBucketPattern,
+      ),
+      "expiry of sources by age": withInput(
+        resourceTypes.lifecycle,
+        "rules.4.expiration",
+        { days: 30 },
         primaryBucketPattern,
       ),
       "expiry of the record's old versions": withInput(
