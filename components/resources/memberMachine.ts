@@ -16,7 +16,11 @@ import { listOperatorAccounts, type MemberLogins } from "../contract/access/oper
 import { buildPhysicalNames } from "../contract/names/names.ts";
 import { parseMaintenanceWindow } from "../plan/settings/maintenanceWindow.ts";
 import type { ResolvedClusterOptions } from "../plan/settings/options.ts";
-import { followWantedPointer, bucketKeys } from "../contract/names/storage.ts";
+import {
+  followWantedPointer,
+  bucketKeys,
+  keepDaysMetadataField,
+} from "../contract/names/storage.ts";
 import { renderUserData } from "../plan/machine/userData.ts";
 import type { MemberIdentity } from "./memberIdentity.ts";
 import { ownerTagKeys } from "../contract/names/tags.ts";
@@ -113,6 +117,7 @@ export class MemberMachine extends pulumi.ComponentResource {
         {
           bucket: args.bucketName,
           key: bucketKeys.wanted(identity.member),
+          metadata: { [keepDaysMetadataField]: String(args.options.backup.keepDays) },
           contentType: "text/plain",
           content: pulumi.interpolate`${rendered.sha256}\n`,
           ...args.extraTags.object,
@@ -390,7 +395,6 @@ function buildDesiredState(
         backup: {
           everyMinutes: options.backup.everyMinutes,
           keepLast: options.backup.keepLast,
-          keepDays: options.backup.keepDays,
           drillEveryHours: options.backup.drillEveryHours,
           ...(options.backup.journalSeconds === 0
             ? {}

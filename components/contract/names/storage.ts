@@ -99,6 +99,12 @@ export const allMemberNames: readonly string[] = ["m1", "m2", "m3", "m4", "m5", 
  */
 export const followWantedPointer = "wanted";
 
+/**
+ * The metadata of a `wanted` pointer that has `backup.keepDays`. In the desired state, that field
+ * would keep a cluster from going back to 0.5.0, whose agent rejects unknown fields.
+ */
+export const keepDaysMetadataField = "keep-days";
+
 /** The tag that a member sets on old backups and sources, so that a lifecycle rule expires them. */
 export const backupExpiryTag = { key: "etcd-cluster:expire", value: "yes" } as const;
 

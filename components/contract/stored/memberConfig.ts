@@ -235,8 +235,6 @@ export const memberConfigSchema = z
       everyMinutes: z.int().min(1).max(1440),
       /** This many of the newest backups are never marked for expiry. */
       keepLast: z.int().min(2).max(10_000),
-      /** Days for which old copies of the keys are kept. Releases up to 0.5.0 wrote none. */
-      keepDays: z.int().min(1).max(3650).exactOptional(),
       drillEveryHours: z.int().min(1).max(720),
       /** Maximum seconds until a write reaches the log archive; absent if the archive is off. */
       journalSeconds: z.int().min(1).max(60).exactOptional(),

@@ -145,7 +145,7 @@ export async function collectMachineStatus(): Promise<MachineStatus> {
     updateFailure === undefined ? [] : `Debian's last updates failed: ${updateFailure}`,
     bootScript ?? [],
     describeStalledExpiry(upkeep?.drillTimes, config.backup.drillEveryHours, Date.now()) ?? [],
-    describeKeptFolders(volume?.setAside ?? [], config.backup.keepDays, Date.now()) ?? [],
+    describeKeptFolders(volume?.setAside ?? [], upkeep?.keepDays, Date.now()) ?? [],
     isMemoryLow ? `its memory in use has reached ${memoryPercent} %` : [],
     describeOversizedDatabase(volume?.database?.size ?? 0, readMachineMemoryMiB(config)) ?? [],
   ].flat();

@@ -1,6 +1,11 @@
 /** Lets backups, archived log and sources expire, up to the backup that this member has proven. */
 
-import { backupExpiryTag, bucketKeys } from "../../../components/contract/names/storage.ts";
+import {
+  backupExpiryTag,
+  bucketKeys,
+  keepDaysMetadataField,
+} from "../../../components/contract/names/storage.ts";
+import { getHttpStatus } from "../../../components/contract/util/httpStatus.ts";
 import { toCanonicalJson } from "../../../components/contract/util/canonicalJson.ts";
 import { writeFileDurably } from "../adapters/os/files.ts";
 import { describeError, logLine } from "../adapters/os/log.ts";
@@ -17,7 +22,7 @@ import {
   planThinning,
 } from "../decisions/upkeep/upkeepPlan.ts";
 import type { UpkeepObservation } from "./observe.ts";
-import { readStateFile, type UpkeepState } from "./upkeepState.ts";
+import { keepDaysSchema, readStateFile, type UpkeepState } from "./upkeepState.ts";
 
 /** Keeps the drills' times on the data volume too, because weekly reboots would hide a bad week. */
 export async function updateDrillTimes(
@@ -33,6 +38,18 @@ export async function updateDrillTimes(
     logLine(`cannot save the times of the last drills: ${describeError(error)}`);
   });
   return { drillTimes };
+}
+
+/** Without `keepDays`, as while an older release's program runs, only backups and log expire. */
+export async function readKeepDays({
+  machine: { bucket, member },
+}: UpkeepObservation): Promise<Pick<UpkeepState, "keepDays">> {
+  const pointer = await bucket.head(bucketKeys.wanted(member)).catch((error: unknown) => {
+    if (getHttpStatus(error) === 404) return undefined;
+    throw error;
+  });
+  const days = Number(pointer?.metadata[keepDaysMetadataField]);
+  return { keepDays: keepDaysSchema.safeParse(days).data };
 }
 
 export async function thinOutBackups(

@@ -29,9 +29,8 @@ export async function deleteExpiredFolders(
 ): Promise<void> {
   await rm(discardedFolder, { recursive: true, force: true });
   const generation = findProvenBackup(view, state)?.rank.generation;
-  const { config, now } = view;
   const folders = await inspectSetAsideFolders();
-  for (const folder of selectExpiredFolders(folders, generation, config.backup.keepDays, now)) {
+  for (const folder of selectExpiredFolders(folders, generation, state.keepDays, view.now)) {
     // The observation may be as old as a drill is long, and under this lock no roll call begins here.
     await withLock(async () => {
       await assertStillServing(view);

@@ -33,7 +33,13 @@ import { isUpdateLockHeld, withUpdateLock } from "../rollout/updateLock.ts";
 import { syncAuthIfDue, isAuthSyncDue } from "./accessTask.ts";
 import { runDefragAction } from "./defragment.ts";
 import { requireSpaceToDefragment } from "./freeSpace.ts";
-import { expireArchivedLog, expireSources, thinOutBackups, updateDrillTimes } from "./retention.ts";
+import {
+  expireArchivedLog,
+  expireSources,
+  readKeepDays,
+  thinOutBackups,
+  updateDrillTimes,
+} from "./retention.ts";
 import { readUpkeepState, writeUpkeepState, type UpkeepState } from "./upkeepState.ts";
 import { trackBackupCopy, type BackupCopyState } from "./backupCopy.ts";
 import { deleteExpiredFolders } from "./setAsideExpiry.ts";
@@ -134,6 +140,8 @@ class UpkeepRun {
       }
       await this.#part("drill", () => this.#drill(view));
       await this.#part("thinning", async () => {
+        // The task `backup` reports a bucket that does not answer.
+        if (view.bucketProblem === undefined) this.#remember(await readKeepDays(view));
         this.#remember(await thinOutBackups(view, this.#state));
         this.#remember(await expireSources(view, this.#state));
       });

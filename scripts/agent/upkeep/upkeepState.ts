@@ -20,6 +20,8 @@ import { dataLossStateSchema } from "./dataLoss.ts";
 const epochMsSchema = z.int().min(0);
 const messageSchema = z.string().max(2000);
 
+export const keepDaysSchema = z.int().min(1);
+
 const upkeepStateSchema = z.object({
   schema: z.literal(1),
   /** When the last run ended, milliseconds since 1970. */
@@ -33,6 +35,8 @@ const upkeepStateSchema = z.object({
   problems: z.record(z.string(), messageSchema),
   /** The newest backup of each member that was ever listed. */
   newestSeen: z.record(z.string(), z.string()),
+  /** `backup.keepDays`, as the last run has read it. */
+  keepDays: keepDaysSchema.optional(),
   /** The inputs with which this member's backups were last thinned out. */
   thinned: thinningInputsSchema.optional(),
   /** This member's log is marked for expiry up to this backup. */

@@ -96,7 +96,11 @@ export class UpkeepCluster {
     this.#etcd = new EtcdProcesses(this.#base, programs);
     this.#version = version;
     this.#quotaBytes = quotaBytes;
-    this.#settings = { everyMinutes: 15, keepLast: 96, drillEveryHours: 24, ...settings };
+    const { keepDays, ...backup } = settings;
+    this.#settings = { everyMinutes: 15, keepLast: 96, drillEveryHours: 24, ...backup };
+    for (let number = 1; keepDays !== undefined && number <= size; number += 1) {
+      this.cloud.objectMetadata.set(`config/m${number}/wanted`, { "keep-days": String(keepDays) });
+    }
     this.#processes = Array.from({ length: size }, (_, at) => ({
       ...this.#etcd.member(`m${at + 1}`, "https"),
       data: join(this.root(`m${at + 1}`), "var/lib/etcd/data"),

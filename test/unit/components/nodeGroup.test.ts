@@ -39,8 +39,8 @@ test("a node group's members learn the keepDays of its bucket", async () => {
       bucket: new etcd.BackupBucket("own", { clusterName: "etcd", keepDays: 90, region }),
     }),
   );
-  const { inputs } = recording.find("aws:s3/bucketObjectv2:BucketObjectv2", "etcd-m1-config");
-  expect(JSON.parse(String(inputs["content"]))).toHaveProperty("backup.keepDays", 90);
+  const { inputs } = recording.find("aws:s3/bucketObjectv2:BucketObjectv2", "etcd-m1-wanted");
+  expect(inputs["metadata"]).toEqual({ "keep-days": "90" });
 });
 
 test("a node group has every output of a cluster that no other part gives", async () => {

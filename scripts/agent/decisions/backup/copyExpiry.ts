@@ -1,6 +1,5 @@
 /** Decides when the copies of the keys that releases up to 0.5.0 kept for ever may expire. */
 
-import type { MemberConfig } from "../../../../components/contract/stored/memberConfig.ts";
 import type { DrillTimes } from "./proof.ts";
 
 const dayMs = 24 * 3_600_000;
@@ -13,7 +12,7 @@ export const maxPreparedSourceAgeMs = dayMs / 2;
  * expire. S3 counts from an object's creation, so an earlier tag would delete old ones overnight.
  */
 export function hasUpgradeGraceEnded(
-  { keepDays }: Pick<MemberConfig["backup"], "keepDays">,
+  keepDays: number | undefined,
   times: DrillTimes | undefined,
   now: number,
 ): boolean {

@@ -63,6 +63,7 @@ export interface UpkeepHistory {
   readonly logGrowth?: LogGrowth | undefined;
   readonly drilled?: DrillResult | undefined;
   readonly drillTimes?: DrillTimes | undefined;
+  readonly keepDays?: number | undefined;
   readonly thinned?: BackupThinningInputs | undefined;
   readonly journalMarkedUpTo?: string | undefined;
   readonly sourcesMarkedUpTo?: string | undefined;
@@ -226,6 +227,6 @@ export function planThinning(
   return { newest, proven, keepLast, hasGraceEnded: isPastGrace(facts, history) };
 }
 
-function isPastGrace({ config, now }: UpkeepFacts, { drillTimes }: UpkeepHistory): boolean {
-  return hasUpgradeGraceEnded(config.backup, drillTimes, now);
+function isPastGrace({ now }: UpkeepFacts, { keepDays, drillTimes }: UpkeepHistory): boolean {
+  return hasUpgradeGraceEnded(keepDays, drillTimes, now);
 }

@@ -23,7 +23,12 @@ const hashBytes = (bytes: Buffer) => createHash("sha256").update(bytes).digest()
 
 /** A cluster whose drilling member has ten backups that are over 40 days old, and a log before them. */
 async function createCluster(context: TestContext, size: number, settings = {}) {
-  const cluster = new UpkeepCluster(size, 2 ** 28, { keepLast: 3, everyMinutes: 120, ...settings });
+  const cluster = new UpkeepCluster(size, 2 ** 28, {
+    keepLast: 3,
+    keepDays: 30,
+    everyMinutes: 120,
+    ...settings,
+  });
   const { cloud } = cluster;
   cloud.pageOfKeys = 1000;
   await cluster.start();
@@ -36,6 +41,13 @@ async function createCluster(context: TestContext, size: number, settings = {}) 
   });
   const leader = await cluster.leader();
   const self = cluster.members.find(({ name }) => name !== leader)?.name ?? leader;
+  // Soon after an upgrade, a member without a log archive would not tag its old log.
+  const upkeep = join(cluster.root(self), "var/lib/etcd/upkeep");
+  mkdirSync(upkeep, { recursive: true });
+  writeFileSync(
+    join(upkeep, "drills.json"),
+    JSON.stringify({ provenAt: Date.now(), upgradedAt: 0 }),
+  );
   const write = async () => (await client.put("busy").value("again")).header.revision;
   const compact = (revision: string) => client.kv.compact({ revision, physical: true });
   const backUp = async (name = self) => {

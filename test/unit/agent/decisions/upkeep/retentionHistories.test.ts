@@ -158,6 +158,7 @@ class History {
       state.drilled = { ...drill, against: "live" };
     }
     state.drillTimes = trackDrillTimes(state.drillTimes, state.drilled, member, now);
+    state.keepDays = this.#settings.keepDays;
     const view = {
       machine: { member, bucket: this.#connect(this.buckets.original) },
       config: { backup: this.#settings },

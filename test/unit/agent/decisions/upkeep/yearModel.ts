@@ -196,6 +196,7 @@ export function simulateYear(load: Load, scenario: Scenario) {
 
   function tagObjects(member: Member) {
     const [facts, { history }, { current }] = [observe(member), member, buckets.original];
+    if (time >= upgradeDay * day) Object.assign(history, { keepDays });
     member.backups = member.backups.filter(({ key }) => current.has(key));
     const thinned = plan.planThinning(facts, history, member.backups.at(-1)?.key ?? "");
     Object.assign(history, { thinned });
@@ -237,7 +238,6 @@ export function simulateYear(load: Load, scenario: Scenario) {
       members.splice(1);
     }
     if (time < upgradeDay * day || !(shrinks || isDue(upgradeDay * day, 7 * day))) return;
-    Object.assign(config.backup, { keepDays });
     const names = members.map(({ name }) => name);
     buckets.runPulumiUp(names, toClock(time), () => takeBackup(findMember("m1")));
   }
