@@ -82,6 +82,7 @@ export class UpkeepCluster {
   readonly #version: EtcdVersion;
   readonly #processes: readonly Member[];
   readonly #quotaBytes: number;
+  readonly #keepDays: number | undefined;
   #settings: object;
   #authority: TestCa | undefined;
   #window: object | undefined;
@@ -98,9 +99,7 @@ export class UpkeepCluster {
     this.#quotaBytes = quotaBytes;
     const { keepDays, ...backup } = settings;
     this.#settings = { everyMinutes: 15, keepLast: 96, drillEveryHours: 24, ...backup };
-    for (let number = 1; keepDays !== undefined && number <= size; number += 1) {
-      this.cloud.objectMetadata.set(`config/m${number}/wanted`, { "keep-days": String(keepDays) });
-    }
+    this.#keepDays = keepDays;
     this.#processes = Array.from({ length: size }, (_, at) => ({
       ...this.#etcd.member(`m${at + 1}`, "https"),
       data: join(this.root(`m${at + 1}`), "var/lib/etcd/data"),
@@ -330,6 +329,10 @@ export class UpkeepCluster {
     writeFileSync(join(folder, `config/${sha256}.json`), text, { mode: 0o600 });
     writeFileSync(join(folder, "approved"), `${sha256}\n`, { mode: 0o600 });
     this.cloud.put(`config/${member.name}/approved`, `${sha256}\n`);
+    if (this.#keepDays === undefined) return;
+    const wanted = `config/${member.name}/wanted`;
+    this.cloud.put(wanted, `${sha256}\n`);
+    this.cloud.objectMetadata.set(wanted, { "keep-days": String(this.#keepDays) });
   }
 
   #known(): TestCa {
