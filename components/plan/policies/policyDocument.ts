@@ -22,6 +22,14 @@ export function buildPolicyDocument(...statements: readonly PolicyStatement[]): 
   return { Version: "2012-10-17", Statement: statements };
 }
 
+/** IAM's limit for all inline policies of a role together. */
+export const maxInlinePolicyChars = 10_240;
+
+/** Counts as IAM does: without white space. */
+export function countPolicyChars(policy: PolicyDocument): number {
+  return JSON.stringify(policy).replace(/\s/g, "").length;
+}
+
 /** The account, region and cluster that a policy's ARNs refer to. */
 export interface PolicyScope {
   /** `aws`, `aws-cn` or `aws-us-gov`. */

@@ -24,6 +24,7 @@ import { validateCopyTo } from "./validateCopyTo.ts";
 import { validateEtcdSettings } from "./validateEtcd.ts";
 import { validateMachineSettings } from "./validateMachines.ts";
 import { validateNetworkSettings } from "./validateNetwork.ts";
+import { validateObjectTagKeys } from "./validateObjectTags.ts";
 import { validateOperators } from "./validateOperators.ts";
 
 /** Returns all problems at once, without calling AWS. */
@@ -51,6 +52,7 @@ export function validateClusterSettings(
     ...validateIamRoleSettings(options),
     ...validateResourceTags("tags", options.tags),
     ...validateResourceTags("objectTags", options.objectTags),
+    ...validateObjectTagKeys(options),
   ];
 }
 

@@ -9,15 +9,16 @@ import {
 } from "../../../components/plan/policies/deployPolicies.ts";
 import { checkKmsKeyArn } from "../../../components/plan/settings/kmsKey.ts";
 import { managedPolicyArnPattern } from "../../../components/plan/settings/schemas.ts";
+import {
+  countPolicyChars,
+  maxInlinePolicyChars,
+} from "../../../components/plan/policies/policyDocument.ts";
 import { UsageError } from "../terminal/errors.ts";
 import { exitCodes, printJson } from "../terminal/output.ts";
 
 export interface PolicyOptions extends Partial<Omit<DeployScope, "partition" | "accountId">> {
   readonly account?: string;
 }
-
-/** IAM's limit for a role's inline policies. White space does not count. */
-const maxInlinePolicyChars = 10_240;
 
 /** Refuses malformed values, because a wildcard in one would widen the policy. */
 function parseDeployScope(options: PolicyOptions): DeployScope {
@@ -67,7 +68,7 @@ export function runPolicyCommand(role: "deploy" | "preview", options: PolicyOpti
   const policy = (role === "deploy" ? buildDeployPolicy : buildPreviewPolicy)(
     parseDeployScope(options),
   );
-  const { length } = JSON.stringify(policy);
+  const length = countPolicyChars(policy);
   if (length > maxInlinePolicyChars) {
     throw new UsageError(
       `the policy has ${length} characters, and IAM allows ${maxInlinePolicyChars}: give --parameter-names a prefix such as '/app/*', or shorten --network-ids or --iam-path`,
