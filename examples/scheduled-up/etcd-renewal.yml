@@ -21,6 +21,8 @@ jobs:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
+          # check-checkout.sh looks through the whole history.
+          fetch-depth: 0
       - uses: actions/setup-node@v5
         with:
           node-version: 24
@@ -34,7 +36,9 @@ jobs:
           role-to-assume: ${{ vars.AWS_ROLE_ARN }}
           aws-region: ${{ vars.AWS_REGION }}
       # Add a --target for each resource of yours that delivers a certificate.
-      - run: pulumi up --yes --non-interactive --target '**etcd-cluster:index:**'
+      - run: |
+          bash check-checkout.sh
+          pulumi up --yes --non-interactive --target '**etcd-cluster:index:**'
         env:
           ETCD_CLUSTER_RENEW_ONLY: "1"
           PULUMI_STACK: ${{ vars.PULUMI_STACK }}

@@ -24,9 +24,9 @@ export function listJobTargets(page = manual): string[] {
 }
 
 /** The systemd unit's commands as shell lines, with its variables except `PATH`. */
-export function listUnitCommands(): string[] {
+export function listUnitCommands(key = "ExecStart"): string[] {
   const unit = readFileSync(join(root, "examples/scheduled-up/etcd-renewal.service"), "utf8");
   const variables = unit.match(/(?<=^Environment=)(?!PATH=).+/gm) ?? [];
-  const commands = unit.match(/(?<=^ExecStart=\/usr\/bin\/env ).+/gm) ?? [];
+  const commands = unit.match(RegExp(`(?<=^${key}=/usr/bin/env ).+`, "gm")) ?? [];
   return commands.map((command) => [...variables, command].join(" "));
 }

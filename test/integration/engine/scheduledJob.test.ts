@@ -1,8 +1,12 @@
 /** Tests what the shipped job's target reaches, and what it leaves alone. */
 
 import assert from "node:assert/strict";
+import { rmSync } from "node:fs";
+import { join } from "node:path";
 import { test } from "node:test";
+import { execa } from "execa";
 
+import { repositoryRoot } from "../../../lab/toolchain/engine.ts";
 import { getStateResources } from "../../../scripts/cli/stack/deployment.ts";
 import type { RunOptions } from "../../support/engine/standInStack.ts";
 import { listJobTargets } from "../../support/renewals.ts";
@@ -54,6 +58,37 @@ test("the job renews without SSH, and changes only the listed ones of the user's
   const args = ["--target", "**:Topic::delivery"];
   assert.deepEqual(await listChanges({ ...job, args }), ["update delivery"]);
   assert.deepEqual((await succeed({}, { env: { NEWER: "apart" } })).operations, []);
+});
+
+test("the job's check passes only a checkout that contains the last update's commit", async (t) => {
+  const check = () =>
+    stack.runScript(join(repositoryRoot, "examples/scheduled-up/check-checkout.sh"));
+  const git = async (...args: string[]) => {
+    const author = ["-c", "user.name=test", "-c", "user.email=test@example.com"];
+    return (await execa("git", [...author, ...args], { cwd: stack.folder })).stdout;
+  };
+  const commit = async (message: string) => {
+    await git("commit", "--allow-empty", "--message", message);
+    return git("rev-parse", "HEAD");
+  };
+  const withoutGit = await check();
+  assert.equal(withoutGit.exitCode, 1);
+  assert.match(withoutGit.stderr, /^Nothing was renewed: .* did not run in a git checkout/);
+
+  await git("init");
+  t.after(() => {
+    rmSync(join(stack.folder, ".git"), { recursive: true });
+  });
+  const [older, newer] = [await commit("older"), await commit("newer")];
+  await succeed({}, { env: { NEWER: "child" } });
+  await commit("not deployed yet");
+  assert.deepEqual(await check(), { exitCode: 0, stderr: "" });
+
+  await git("checkout", older);
+  await succeed({}, { command: ["refresh", "--yes", "--skip-preview"] });
+  const behind = await check();
+  assert.equal(behind.exitCode, 1);
+  assert.ok(behind.stderr.includes(`commit ${newer}, which this checkout lacks`), behind.stderr);
 });
 
 test(

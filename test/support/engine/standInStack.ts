@@ -192,6 +192,12 @@ export class StandInStack {
     return { exitCode, stdout, stderr };
   }
 
+  /** Runs a bash script in the project's folder, where `pulumi` works on the stack. */
+  async runScript(path: string) {
+    const { exitCode, stderr } = await this.spawn("bash", [path], {});
+    return { exitCode, stderr };
+  }
+
   async exportState(): Promise<PulumiCheckpoint> {
     return JSON.parse(await this.pulumi("stack", "export", "--show-secrets")) as PulumiCheckpoint;
   }

@@ -13,7 +13,10 @@ interface Workflow {
 
 const variable = "ETCD_CLUSTER_RENEW_ONLY";
 
-test("the unit runs the manual's command, and then verifies", () => {
+const check = `${variable}=1 bash check-checkout.sh`;
+
+test("the unit checks its checkout, runs the manual's command, and then verifies", () => {
+  expect(listUnitCommands("ExecStartPre")).toEqual([check]);
   expect(listUnitCommands()).toEqual([
     readJobCommand(),
     `${variable}=1 npx --no -- etcd-cluster verify`,
@@ -23,9 +26,11 @@ test("the unit runs the manual's command, and then verifies", () => {
 test("the workflow runs the manual's command, and nothing that needs SSH", () => {
   const text = readFileSync(join(root, "examples/scheduled-up/etcd-renewal.yml"), "utf8");
   const commands = (parse(text) as Workflow).jobs.renew.steps.flatMap(({ run, env }) =>
-    run === undefined ? [] : [env ? `${variable}=${env[variable] ?? ""} ${run}` : run],
+    (run?.trim().split("\n") ?? []).map((line) =>
+      env ? `${variable}=${env[variable] ?? ""} ${line}` : line,
+    ),
   );
-  expect(commands).toEqual(["npm ci", readJobCommand()]);
+  expect(commands).toEqual(["npm ci", check, readJobCommand()]);
 });
 
 test.each([
