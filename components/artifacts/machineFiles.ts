@@ -40,7 +40,9 @@ export function locateAgentBundle(): HashedArtifactFile {
     ? join(packageRoot, "agent.tar.gz")
     : join(packageRoot, "dist/agent.tar.gz");
   if (!existsSync(path)) {
-    throw new Error(`${path} is missing: the agent was not built. Run \`npm ci\` again`);
+    throw new Error(
+      `${path} is missing. If your program is bundled, leave etcd-cluster out of the bundle, as with esbuild's --external:etcd-cluster. Otherwise the agent was not built: run \`npm ci\` again`,
+    );
   }
   return { path, sha256: hashFile(path) };
 }

@@ -76,3 +76,13 @@ test("a built package is not taken for one that is not, once a user has bundled 
   const { exitCode, stdout, stderr } = await runNode(outfile);
   assert.deepEqual([exitCode, stdout, stderr], [0, "loaded", ""]);
 });
+
+test("a program that has bundled the components is told to leave them out", async () => {
+  const outfile = join(scratch, "bundled/program.mjs");
+  const contents = 'import { locateAgentBundle } from "./machineFiles.ts"; locateAgentBundle();';
+  const stdin = { contents, resolveDir: join(repositoryRoot, "components/artifacts") };
+  await build({ stdin, outfile, bundle: true, platform: "node", format: "esm" });
+  const { exitCode, stderr } = await runNode(outfile);
+  assert.equal(exitCode, 1);
+  assert.match(stderr, /^Error: .*agent.tar.gz is missing\. .* --external:etcd-cluster\./m);
+});
