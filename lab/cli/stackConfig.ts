@@ -1,5 +1,6 @@
 /** Prepares a stack's config for the lab. */
 
+import { spawnSync } from "node:child_process";
 import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import { isMap, parse, parseDocument, type Document } from "yaml";
@@ -59,28 +60,43 @@ export function selectLabEtcdVersion(tracked: string, project: string, running?:
   return typeof value === "string" ? value : (running ?? defaultLabEtcdVersion);
 }
 
-/** The part of a Pulumi state file that records the cluster's etcd version. */
-interface PulumiCheckpointFile {
-  readonly checkpoint?: {
-    readonly latest?: {
-      readonly resources?: readonly {
-        readonly type: string;
-        readonly outputs?: { readonly etcdVersion?: string };
-      }[];
-    };
-  };
+/** The part of a Pulumi deployment that records the cluster's etcd version. */
+interface PulumiDeployment {
+  readonly resources?: readonly {
+    readonly type: string;
+    /** An object stands for a secret. The whole record is secret if one of the arguments is. */
+    readonly outputs?: { readonly etcdVersion?: string | { readonly plaintext?: string } };
+  }[];
 }
 
-/** Reads the etcd version of the last complete `pulumi up`, or else of an incomplete one. */
-function readDeployedEtcdVersion(name: QualifiedStackName): string | undefined {
+/** Finds the etcd version of the last complete `pulumi up`, or else of an incomplete one. */
+function findRecordedEtcdVersion({ resources = [] }: PulumiDeployment = {}):
+  string | { readonly plaintext?: string } | undefined {
+  const [finished, begun] = ["Transition", "Begun"].map((component) =>
+    resources.find(({ type }) => type === `etcd-cluster:index:${component}`),
+  );
+  return finished?.outputs?.etcdVersion ?? begun?.outputs?.etcdVersion;
+}
+
+function readDeployedEtcdVersion(name: QualifiedStackName, folder: string): string | undefined {
   const file = getStackStatePath(name);
-  const state = existsSync(file)
-    ? (JSON.parse(readFileSync(file, "utf8")) as PulumiCheckpointFile)
-    : {};
-  const { resources = [] } = state.checkpoint?.latest ?? {};
-  const remembered = (component: string): string | undefined =>
-    resources.find(({ type }) => type === `etcd-cluster:index:${component}`)?.outputs?.etcdVersion;
-  return remembered("Transition") ?? remembered("Begun");
+  if (!existsSync(file)) return undefined;
+  const state = JSON.parse(readFileSync(file, "utf8")) as {
+    readonly checkpoint?: { readonly latest?: PulumiDeployment };
+  };
+  const stored = findRecordedEtcdVersion(state.checkpoint?.latest);
+  if (typeof stored !== "object") return stored;
+  const args = ["stack", "export", "--show-secrets", "--non-interactive", "--stack", name.stack];
+  const exported = spawnSync("pulumi", args, {
+    cwd: folder,
+    encoding: "utf8",
+    maxBuffer: Infinity,
+  });
+  // A command that needs the passphrase reports a wrong one itself, and the others must still work.
+  if (exported.status !== 0) return undefined;
+  const { deployment } = JSON.parse(exported.stdout) as { readonly deployment: PulumiDeployment };
+  const { plaintext } = findRecordedEtcdVersion(deployment) as { readonly plaintext: string };
+  return JSON.parse(plaintext) as string;
 }
 
 /** Whether a stack config contains a `secure:` value at any depth. */
@@ -179,7 +195,7 @@ export async function refreshMergedConfig(
   const tracked = join(place.folder, `Pulumi.${stack}.yaml`);
   const text = existsSync(tracked) ? readFileSync(tracked, "utf8") : "";
   const artifacts = await archives(
-    selectLabEtcdVersion(text, project, readDeployedEtcdVersion(name)),
+    selectLabEtcdVersion(text, project, readDeployedEtcdVersion(name, place.folder)),
     logToStderr,
   );
   const merged = getMergedConfigPath(name);

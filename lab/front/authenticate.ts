@@ -74,7 +74,7 @@ export function authenticateRequest(
   const { service, region, accessKeyId } = signature;
   if (!isSupportedService(service)) {
     throw new EarlyRejection(
-      "query",
+      getRequestHeader(request, "x-amz-target") === undefined ? "query" : "json",
       new AwsApiError(
         "LabUnknownService",
         `The lab has no service "${service}" (lab/front/call.ts).`,
