@@ -16,7 +16,18 @@ type SettingsByPath = Readonly<Record<string, string>>;
 const recordedRunSchema = z.object({
   run: z.number(),
   settings: z.record(z.string(), z.string()).optional(),
+  inputs: z.record(z.string(), z.string()).optional(),
 });
+
+/** Puts in the recorded values of outputs, and leaves out what `existingNetwork` overrides. */
+function listEffectiveSettings(settings: SettingsByPath, inputs: SettingsByPath): SettingsByPath {
+  const hasOwnNetwork = !Object.keys(settings).some((path) => /^existingNetwork\b/.test(path));
+  return Object.fromEntries(
+    Object.entries(settings)
+      .filter(([path]) => hasOwnNetwork || !["vpcCidr", "egress"].includes(path))
+      .map(([path, value]) => [path, inputs[path] ?? value]),
+  );
+}
 
 /**
  * Throws if the last `pulumi up` did not finish, because it may have applied only some settings.
@@ -36,7 +47,8 @@ export function readAppliedSettings(cluster: ClusterStateResources): SettingsByP
       "the last `pulumi up` did not finish, so the settings are unknown: run it again",
     );
   }
-  if (finished?.settings !== undefined) return finished.settings;
+  if (finished?.settings !== undefined)
+    return listEffectiveSettings(finished.settings, finished.inputs ?? {});
   throw new Error(
     "the stack records no settings: run `pulumi up` with this version of the package",
   );

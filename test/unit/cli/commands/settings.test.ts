@@ -30,6 +30,20 @@ test("only a finished run's settings count", () => {
   }
 });
 
+test("an output shows its value, and an existing network hides the settings of a new one", () => {
+  const own = { vpcCidr: "10.42.0.0/16", egress: "nat" };
+  const read = (given: object, inputs: object) =>
+    readAppliedSettings(state({ run: 4 }, { run: 4, settings: { ...own, ...given }, inputs }));
+  assert.deepEqual(read({}, { "package.sha256": "0" }), own);
+  assert.deepEqual(
+    read(
+      { "existingNetwork.vpcId": "(an output)", kmsKeyArn: "(an output)" },
+      { "existingNetwork.vpcId": "vpc-1", kmsKeyArn: "(a secret)" },
+    ),
+    { "existingNetwork.vpcId": "vpc-1", kmsKeyArn: "(a secret)" },
+  );
+});
+
 test("a name selects a setting or its parts, and a value checks it", () => {
   assert.deepEqual(selectSettings(settings, []), settings);
   const all = ["etcd-cluster:size=3", "backup", "endpointNames[0]=a=b"];
