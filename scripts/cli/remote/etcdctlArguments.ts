@@ -118,6 +118,12 @@ export function parseEtcdctlArguments(typed: readonly string[]): EtcdctlInvocati
       `${misplaced} is not an option of etcdctl: put it before etcdctl's arguments`,
     );
   }
+  if ((operands[0] ?? -1) > dashes) {
+    // etcdctl would print its help, and exit with 0.
+    throw new UsageError(
+      "etcdctl finds no command after its flags and `--`: put `--` before the flags. To use a client's certificate, run `etcd-cluster connect --user NAME -- etcdctl ...`",
+    );
+  }
   const wantsHelp = has(/^(-h|--help)(=true)?$/);
   if (is("snapshot", "restore") && !wantsHelp) {
     throw new UsageError(

@@ -87,6 +87,8 @@ describe("etcdctl's arguments", () => {
         message: `${flag} is not an option of etcdctl: put it before etcdctl's arguments`,
       });
     }
+    assert.throws(() => parse("--user orders -- get /x"), /no command after .* connect --user/);
+    assert.deepEqual(parse("--user=a:b get -- -x").operands, ["get", "-x"]);
     assert.deepEqual(parse("endpoint status --cluster").flags, ["--cluster"]);
     assert.deepEqual(parse("lock a -- ls -s").program, ["ls", "-s"]);
     assert.throws(() => parse("lock --user a b ls"), /cannot both read input and run a program/);
