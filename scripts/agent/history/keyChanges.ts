@@ -91,7 +91,8 @@ export async function listKeyChanges(
   const backups = sources.backups.toReversed();
   // A change can have the very time of the backup that contains it.
   const first = backups.findLastIndex((backup) => isBackupTakenBefore(backup, since - 1));
-  const hasStart = backups.some((backup) => isBackupTakenBefore(backup, since));
+  const hasStart =
+    isBeforeFirstWrite(backups[0]) || backups.some((backup) => isBackupTakenBefore(backup, since));
   const missing: MissingPeriod[] = hasStart ? [] : [getPeriodUntilBackup(backups[0], since)];
   let newest: NewestChanges = { changes: [], bytes: 0, omitted: 0 };
   let until: number | undefined;
@@ -183,6 +184,11 @@ export async function listKeyChanges(
     missing: mergeAdjacentPeriods(missing),
     ...(until === undefined ? {} : { until }),
   };
+}
+
+/** A new etcd is at revision 1. */
+function isBeforeFirstWrite(backup: BackupInfo | undefined): boolean {
+  return backup?.rank.generation === 1 && backup.revision === 1;
 }
 
 /** The period from a time until a backup (whose time is truncated to seconds), or until now. */

@@ -23,3 +23,12 @@ it.each([
     until: takenAt,
   });
 });
+
+it.each([
+  [1, []],
+  [2, [{ from: noon - minute, to: takenAt + 1000 }]],
+])("before a first backup at revision %i, it misses %j", async (first, missing) => {
+  const bucket = listedBucket([backup({ revision: first }).key]);
+  const request = { since: noon - minute, prefix: "", values: false };
+  expect((await listKeyChanges(bucket, cluster, request, workshop)).missing).toEqual(missing);
+});
