@@ -20,7 +20,11 @@ import {
 } from "../plan/settings/flatten.ts";
 import { listMemoryWarnings } from "../plan/settings/memoryWarnings.ts";
 import { listDefaultTagWarnings } from "../plan/settings/defaultTags.ts";
-import { listAccessWarnings, listHostKeyWarnings } from "../plan/settings/accessWarnings.ts";
+import {
+  listAccessWarnings,
+  listHostKeyWarnings,
+  listMismatchedNameWarnings,
+} from "../plan/settings/accessWarnings.ts";
 import { listUnusedSettingWarnings } from "../plan/settings/unused.ts";
 import { listAdminCidrWarnings } from "../plan/settings/validateAccess.ts";
 import { watchIgnoredConfig } from "../guards/ignoredConfig.ts";
@@ -189,6 +193,10 @@ export function startSafetyCheck(
     protect: String(resourceOptions.protect),
     retainOnDelete: String(resourceOptions.retainOnDelete),
   }));
+  void besideSettings.then(() => {
+    const warnings = listMismatchedNameWarnings(options, authority.listConsumerNames());
+    for (const text of warnings) void pulumi.log.warn(text, context.component);
+  });
   context.transition.startCheck(
     collectRequestedSettings(options, args, records.state),
     records.readState(network ?? Promise.resolve({})),

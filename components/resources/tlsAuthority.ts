@@ -275,6 +275,10 @@ export class CertificateIssuer {
     );
   }
 
+  listConsumerNames(): string[] {
+    return [...this.consumers.values()].map(({ name }) => name);
+  }
+
   /** Calls the listener for every named client, both those already issued and future ones. */
   forEachConsumer(listener: (consumer: IssuedConsumer) => void): void {
     this.onConsumer = listener;

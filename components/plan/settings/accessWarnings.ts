@@ -13,7 +13,6 @@ interface AccessRelatedSettings {
 export function listAccessWarnings(settings: AccessRelatedSettings): string[] {
   return [
     ...listUnenforcedUserWarnings(settings),
-    ...listMismatchedNameWarnings(settings),
     ...listAccessControlWarnings(settings),
     ...listHostKeyWarnings(settings),
   ];
@@ -29,15 +28,20 @@ function listUnenforcedUserWarnings({ accessControl }: AccessRelatedSettings): s
 
 /**
  * A name that is left over on both sides suggests a typo. One side alone does not: a user's
- * certificate may come from `issueClientCertificate`, and a client may be locked out on purpose.
+ * certificate may be issued later, and a client may be locked out on purpose.
+ *
+ * @param issued the clients that have a certificate by now, also from `issueClientCertificate`
  */
-function listMismatchedNameWarnings(settings: AccessRelatedSettings): string[] {
+export function listMismatchedNameWarnings(
+  settings: AccessRelatedSettings,
+  issued: readonly string[],
+): string[] {
   const users = settings.accessControl.users.map(({ name }) => name);
   const certificates = Object.keys(settings.clientCertificates);
   const quoteMissing = (names: string[], others: string[]): string =>
     names.flatMap((name) => (others.includes(name) ? [] : [JSON.stringify(name)])).join(", ");
   const withoutUser = quoteMissing(certificates, users);
-  const withoutCertificate = quoteMissing(users, certificates);
+  const withoutCertificate = quoteMissing(users, [...certificates, ...issued]);
   if (withoutUser === "" || withoutCertificate === "") return [];
   return [
     `only clientCertificates has ${withoutUser}, and only accessControl.users has ${withoutCertificate}: access control denies every request of a certificate without a user of the same name. Check the spelling, or add the user`,

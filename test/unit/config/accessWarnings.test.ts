@@ -1,6 +1,9 @@
 /** Tests the warnings about access control. */
 
-import { listAccessWarnings } from "../../../components/plan/settings/accessWarnings.ts";
+import {
+  listAccessWarnings,
+  listMismatchedNameWarnings,
+} from "../../../components/plan/settings/accessWarnings.ts";
 import {
   resolveClusterOptions,
   type ClusterOptions,
@@ -46,17 +49,23 @@ test("users get a warning until access control is enabled", () => {
 });
 
 test("names get a warning only if both a certificate and a user are left over", () => {
-  const warnOf = (certificates: string[], users: string[]) =>
-    listWarnings({
-      clientCertificates: Object.fromEntries(certificates.map((name) => [name, {}])),
-      accessControl: {
-        enabled: true,
-        users: Object.fromEntries(users.map((name) => [name, permissions])),
-      },
-    });
+  const warnOf = (certificates: string[], users: string[], issued: string[] = []) =>
+    listMismatchedNameWarnings(
+      resolveClusterOptions("etcd", {
+        clientCertificates: Object.fromEntries(certificates.map((name) => [name, {}])),
+        accessControl: {
+          enabled: true,
+          users: Object.fromEntries(users.map((name) => [name, permissions])),
+        },
+      }),
+      issued,
+    );
   expect(warnOf(["app", "patroni"], ["app", "partoni"])).toEqual([
     'only clientCertificates has "patroni", and only accessControl.users has "partoni": access control denies every request of a certificate without a user of the same name. Check the spelling, or add the user',
   ]);
+  expect(warnOf(["patroni"], ["billing", "partoni"], ["billing"])).toEqual(
+    warnOf(["patroni"], ["partoni"]),
+  );
   expect(warnOf(["app"], ["app", "patroni"])).toEqual([]);
   expect(warnOf(["app", "patroni"], ["app"])).toEqual([]);
 });
