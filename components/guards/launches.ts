@@ -1,6 +1,6 @@
 /**
- * Keeps a roll from giving up a machine whose successor is known not to launch. Members may not make
- * these lookups, so the program does. A lookup that fails blocks nothing.
+ * Keeps a roll from giving up a machine whose successor is known not to launch. Members may not look
+ * up their group or the key's state, so the program does. A lookup that fails blocks nothing.
  */
 
 import * as pulumi from "@pulumi/pulumi";
@@ -8,6 +8,7 @@ import * as pulumi from "@pulumi/pulumi";
 import * as aws from "../engine/aws.ts";
 import {
   buildImageBlocker,
+  formatKeptMachine,
   formatLaunchBlockers,
   listLaunchBlockers,
 } from "../contract/limits/launchBlockers.ts";
@@ -60,7 +61,7 @@ export class LaunchGuard {
     );
     if (blockers.length === 0) return;
     abortProgram(
-      `${next.member} keeps its machine, because no other could launch: ${formatLaunchBlockers(blockers)}. The next \`pulumi up\` continues here.`,
+      `${formatKeptMachine(next.member, formatLaunchBlockers(blockers))}. The next \`pulumi up\` continues here.`,
     );
   }
 

@@ -12,7 +12,14 @@ export interface LaunchFacts {
 }
 
 export interface LaunchBlocker {
-  readonly kind: "suspended" | "template" | "image" | "key" | "missingObject" | "archivedObject";
+  readonly kind:
+    | "suspended"
+    | "template"
+    | "image"
+    | "key"
+    | "missingObject"
+    | "archivedObject"
+    | "missingParameter";
   readonly reason: string;
   readonly remedy: string;
 }
@@ -102,12 +109,40 @@ export function listBootObjectBlockers(
   return blockers;
 }
 
+export function listParameterBlockers(missing: readonly string[]): LaunchBlocker[] {
+  if (missing.length === 0) return [];
+  const reason = `Parameter Store lacks ${missing.join(", ")}`;
+  return [{ kind: "missingParameter", reason, remedy: "run `pulumi up --refresh`" }];
+}
+
+/**
+ * The input of `DescribeImages`. A deprecated image still launches, but is hidden by default. With a
+ * filter, an image that is gone gives an empty list, never an error.
+ */
+export function buildImageQuery(imageId: string): {
+  Filters: { Name: string; Values: string[] }[];
+  IncludeDeprecated: true;
+} {
+  return { Filters: [{ Name: "image-id", Values: [imageId] }], IncludeDeprecated: true };
+}
+
+/** EC2 lists a deregistered image for a short while, in that state. */
+export function hasAvailableImage(answer: {
+  readonly Images?: readonly { readonly State?: string | undefined }[] | undefined;
+}): boolean {
+  return answer.Images?.some(({ State }) => State === "available") ?? false;
+}
+
 export function buildImageBlocker(imageId: string): LaunchBlocker {
   return {
     kind: "image",
     reason: `the image ${imageId} is not available`,
     remedy: "set amiId to a current image of Debian 13, and run `pulumi up`",
   };
+}
+
+export function formatKeptMachine(member: string, why: string): string {
+  return `${member} keeps its machine, because no other could launch: ${why}`;
 }
 
 export function formatLaunchBlockers(blockers: readonly LaunchBlocker[]): string {

@@ -196,7 +196,7 @@ function buildMemberVolumeStatements(scope: MemberPolicyScope): PolicyStatement[
       // EC2's Describe actions have no resource-level permissions.
       Sid: "Look",
       Effect: "Allow",
-      Action: "ec2:DescribeVolumes",
+      Action: ["ec2:DescribeImages", "ec2:DescribeVolumes"],
       Resource: "*",
       Condition: { StringEquals: { "aws:RequestedRegion": scope.region } },
     },

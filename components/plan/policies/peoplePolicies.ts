@@ -173,6 +173,14 @@ export function buildOperatorPolicy(scope: PeoplePolicyScope): PolicyDocument {
       Condition: { StringEquals: { "aws:RequestedRegion": region } },
     },
     {
+      // These actions have no resource-level permissions. SSM's lists names, never values.
+      Sid: "CheckBeforeTerminating",
+      Effect: "Allow",
+      Action: ["ec2:DescribeInstanceStatus", "ssm:DescribeParameters"],
+      Resource: "*",
+      Condition: { StringEquals: { "aws:RequestedRegion": region } },
+    },
+    {
       Sid: "FenceMembers",
       Effect: "Allow",
       Action: ["autoscaling:ResumeProcesses", "autoscaling:UpdateAutoScalingGroup"],

@@ -2,7 +2,7 @@
 
 import { pendingVerificationMessage } from "../account.ts";
 import { supportedLaunchTemplateFields } from "../autoscaling/launch.ts";
-import type { AwsApiCall } from "../call.ts";
+import type { AwsApiCall, HttpResponse } from "../call.ts";
 import { AwsApiError } from "../errors.ts";
 import { isSupportedInstanceType, getLabInstanceArchitecture } from "../instanceTypes.ts";
 import { checkAmiLaunchable, checkInstanceProfile } from "../launchChecks.ts";
@@ -14,10 +14,12 @@ import {
   type ApiRuleContext,
   type ApiRulesByOperation,
 } from "../rule.ts";
+import { buildEc2Response } from "../xml.ts";
 import { choosePrivateAddress } from "./addresses.ts";
 import { checkInstanceTypeOffered, checkVcpuQuota } from "./capacity.ts";
 import { checkSecurityGroupsInVpc } from "./securityGroups.ts";
 import { checkTagParams, checkParamRange, checkParamPattern } from "./paramChecks.ts";
+import { hungVolumeTagKey } from "./volumes.ts";
 import { checkGp3Limits, checkVolumeKmsKey, checkVolumeType } from "./volumes.ts";
 
 /** Largest user data before encoding, as on AWS. */
@@ -284,6 +286,7 @@ export const instanceApiRules: ApiRulesByOperation = {
       "InvalidKey.Format",
     );
   }),
+  "ec2:DescribeInstanceStatus": { instead: describeInstanceStatus },
   "ec2:TerminateInstances": { before: checkInstancesExist },
   "ec2:StopInstances": { before: checkInstancesExist },
   "ec2:StartInstances": validationRule(async (call, _clients, context) => {
@@ -298,6 +301,34 @@ async function describeRequestedInstances(call: AwsApiCall, { clients }: ApiRule
     .ec2(call.region)
     .describeInstances({ InstanceIds: call.params.list("InstanceId") });
   return Reservations.flatMap(({ Instances = [] }) => Instances);
+}
+
+/** Lists running instances only, as EC2 does by default. A volume that hangs fails the EBS check. */
+async function describeInstanceStatus(
+  call: AwsApiCall,
+  context: ApiRuleContext,
+): Promise<HttpResponse> {
+  rejectUnknownParams(call.params, "InstanceId", "DescribeInstanceStatus");
+  const { Volumes = [] } = await context.clients.ec2(call.region).describeVolumes({});
+  const hasHungVolume = (id = ""): boolean =>
+    Volumes.some(
+      ({ Attachments = [], Tags = [] }) =>
+        Attachments.some(({ InstanceId }) => InstanceId === id) &&
+        Tags.some(
+          ({ Key, Value = "" }) => Key === hungVolumeTagKey && [id, "everywhere"].includes(Value),
+        ),
+    );
+  const instanceStatusSet = (await describeRequestedInstances(call, context))
+    .filter(({ State }) => State?.Name === "running")
+    .map(({ InstanceId, Placement }) => ({
+      instanceId: InstanceId,
+      availabilityZone: Placement?.AvailabilityZone,
+      instanceState: { code: 16, name: "running" },
+      systemStatus: { status: "ok" },
+      instanceStatus: { status: "ok" },
+      attachedEbsStatus: { status: hasHungVolume(InstanceId) ? "impaired" : "ok" },
+    }));
+  return buildEc2Response("DescribeInstanceStatus", { instanceStatusSet });
 }
 
 async function checkInstancesExist(call: AwsApiCall, context: ApiRuleContext): Promise<undefined> {

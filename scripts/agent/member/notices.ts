@@ -4,13 +4,18 @@ import { rm } from "node:fs/promises";
 
 import { isSpotInstance, readInstanceNotices } from "../adapters/aws/imds.ts";
 import { requireClusterRecord } from "../adapters/aws/recordStore.ts";
-import { loadApprovedState, type Machine } from "../adapters/machine/desiredState.ts";
+import {
+  loadApprovedState,
+  loadCachedApprovedState,
+  type Machine,
+} from "../adapters/machine/desiredState.ts";
 import { writeFileDurably } from "../adapters/os/files.ts";
 import { logLine } from "../adapters/os/log.ts";
 import { paths } from "../adapters/os/paths.ts";
 import { runOrThrow } from "../adapters/os/process.ts";
 import { memoizeAsync } from "../adapters/os/memoize.ts";
 import { chooseNoticeReaction } from "../decisions/member/notices.ts";
+import { SuccessorCheck } from "../rollout/bootObjects.ts";
 import { takeLockForNextMachine } from "../rollout/updateLock.ts";
 import { transferLeadership } from "../rollout/moveLeader.ts";
 import { requestMachineReplacement, readReplacementRequest } from "../rollout/replaceMachine.ts";
@@ -21,6 +26,9 @@ const spotNoticePollMs = 5000;
 
 /** Interval between attempts to replace the machine ahead of scheduled maintenance. */
 const replaceRetryIntervalMs = 300_000;
+
+/** Keeps a spot instance, which polls more often, from checking its successor at every poll. */
+const successorCheckIntervalMs = 30_000;
 
 /**
  * Seconds to wait for the machine's turn. The command itself waits a minute for unhealthy members.
@@ -34,9 +42,12 @@ export class InstanceNoticeHandler {
   #told: string | undefined;
   #handedOver: string | undefined;
   #askedAt = -Infinity;
+  readonly #successor: SuccessorCheck;
+  #lastCheck: { readonly at: number; readonly refusal: string | undefined } | undefined;
 
   constructor(machine: Machine) {
     this.#machine = machine;
+    this.#successor = new SuccessorCheck(machine);
   }
 
   async tick(setPauseMs: (ms: number) => void): Promise<void> {
@@ -46,9 +57,11 @@ export class InstanceNoticeHandler {
     if ((await readReplacementRequest()) !== undefined) {
       return;
     }
-    if (because !== this.#told) {
-      await publishNotice(because);
-      this.#told = because;
+    const refusal = kind === "replace" ? await this.#findRefusal() : undefined;
+    const notice = refusal === undefined ? because : `${because}; ${refusal}`;
+    if (notice !== this.#told) {
+      await publishNotice(notice);
+      this.#told = notice;
     }
     // Transfer leadership only once per notice: the next leader may have a notice too, and the two
     // must not pass leadership back and forth.
@@ -60,7 +73,7 @@ export class InstanceNoticeHandler {
     if (kind === "endsSoon") {
       await takeLockForNextMachine((await loadApprovedState(this.#machine)).config);
     }
-    if (kind === "replace") {
+    if (kind === "replace" && refusal === undefined) {
       await this.#replace();
     }
     if (kind === "leave") {
@@ -75,6 +88,16 @@ export class InstanceNoticeHandler {
     const { config } = await loadApprovedState(this.#machine);
     const { record } = await requireClusterRecord(this.#machine.bucket);
     return transferLeadership(config, record, because);
+  }
+
+  /** `replace` would refuse too, but only the journal would say so. */
+  async #findRefusal(): Promise<string | undefined> {
+    const at = performance.now();
+    if (this.#lastCheck === undefined || at - this.#lastCheck.at >= successorCheckIntervalMs) {
+      const desired = await loadCachedApprovedState(this.#machine);
+      this.#lastCheck = { at, refusal: await this.#successor.findRefusal(desired) };
+    }
+    return this.#lastCheck.refusal;
   }
 
   /** Runs `replace` in a child process, so that the memory it takes is freed afterwards. */

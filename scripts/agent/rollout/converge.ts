@@ -38,7 +38,7 @@ import {
   type MemberChange,
   type MemberUpdateDecision,
 } from "../decisions/rollout/rollingUpdate.ts";
-import { requireBootObjects } from "./bootObjects.ts";
+import { requireSuccessor } from "./bootObjects.ts";
 import { refuseBadCaRotation, checkDroppedCaUnused } from "./caRotation.ts";
 import { withUpdateLock, type UpdateBlocked } from "./updateLock.ts";
 import { takeOutOfService } from "./outOfService.ts";
@@ -240,7 +240,7 @@ async function prepareUpdate(
   const { config } = desired;
   if (change.machine !== undefined) {
     await requireTerminatePermission(machine);
-    if (running) await requireBootObjects(machine, desired);
+    if (running) await requireSuccessor(machine, desired);
   }
   await fetchArtifacts(machine, config);
   const foreign = await findWrongArchitectureBinary(config);

@@ -10,9 +10,11 @@ import { ownerTagKeys } from "../../../components/contract/names/tags.ts";
 import type { StackMember } from "../stack/outputs.ts";
 import { formatCliCommand, formatPulumiCommand } from "../stack/suggestedCommands.ts";
 import { pollWithProgress, type PollResult } from "../terminal/poll.ts";
+import { printProgress } from "../terminal/output.ts";
 import { progressReporter } from "../terminal/progress.ts";
 import { getAwsApiConfig } from "./credentials.ts";
 import { findDeletedResource } from "./deletedResources.ts";
+import { shouldSkipShutdown, terminateInstance } from "./termination.ts";
 
 /** The state of a member's resources in AWS. */
 export interface FencingFacts {
@@ -134,12 +136,35 @@ export async function unfenceMembers(members: readonly StackMember[]): Promise<v
   await Promise.all(members.map((member) => setGroupCapacity(member, 1)));
 }
 
-/** Scales the members' groups to zero, and waits until their instances are terminated. */
+/**
+ * Terminates a fenced member's instance at once if it cannot shut down, because Auto Scaling would
+ * wait for that. A failure only costs time.
+ */
+async function switchOffIfStuck(member: StackMember, doesVolumeHang: boolean): Promise<void> {
+  try {
+    const found = await findMemberGroup(member);
+    if (typeof found === "string") throw new Error(found);
+    for (const { InstanceId: instanceId = "" } of found.group.Instances ?? []) {
+      const instance = { member: member.name, instanceId, doesVolumeHang };
+      if (await shouldSkipShutdown(instance)) await terminateInstance(instanceId, true);
+    }
+  } catch (error) {
+    printProgress(`${member.name}: leaving the termination to its group: ${errorMessage(error)}`);
+  }
+}
+
+/**
+ * Scales the members' groups to zero, and waits until their instances are terminated.
+ *
+ * @param hanging the members that report a volume that hangs
+ */
 export async function fenceMembers(
   members: readonly StackMember[],
   seconds: number,
+  hanging: readonly string[] = [],
 ): Promise<void> {
   await Promise.all(members.map((member) => setGroupCapacity(member, 0)));
+  await Promise.all(members.map((each) => switchOffIfStuck(each, hanging.includes(each.name))));
   const poll = async (): Promise<PollResult<true>> => {
     const left = await listFencingProblems(members);
     return left.length === 0 ? { done: true } : { still: left.join("; ") };

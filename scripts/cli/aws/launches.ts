@@ -12,6 +12,8 @@ import {
 } from "@aws-sdk/client-ec2";
 import { DescribeKeyCommand, KMSClient } from "@aws-sdk/client-kms";
 import {
+  buildImageQuery,
+  hasAvailableImage,
   listBootObjectBlockers,
   listLaunchBlockers,
   type LaunchBlocker,
@@ -75,16 +77,15 @@ async function readTemplateFacts(
   );
   const { ImageId = "", BlockDeviceMappings } = LaunchTemplateVersions[0]?.LaunchTemplateData ?? {};
   const keyArn = BlockDeviceMappings?.[0]?.Ebs?.KmsKeyId;
-  const query = { Filters: [{ Name: "image-id", Values: [ImageId] }], IncludeDeprecated: true };
   const [images, key] = await Promise.all([
     // A template may also name a parameter that holds the image's id.
     ImageId.startsWith("ami-")
-      ? ec2.send(new DescribeImagesCommand(query), limit).catch(() => undefined)
+      ? ec2.send(new DescribeImagesCommand(buildImageQuery(ImageId)), limit).catch(() => undefined)
       : undefined,
     new KMSClient(getAwsClientConfig("quick"))
       .send(new DescribeKeyCommand({ KeyId: keyArn }), limit)
       .catch(() => undefined),
   ]);
-  const isImageAvailable = images?.Images?.some(({ State }) => State === "available");
+  const isImageAvailable = images && hasAvailableImage(images);
   return { imageId: ImageId, isImageAvailable, keyArn, keyState: key?.KeyMetadata?.KeyState };
 }

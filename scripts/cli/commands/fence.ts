@@ -10,7 +10,7 @@ import {
 import { exitCodes, printResult, printProgress } from "../terminal/output.ts";
 import type { OperatorConfirmation } from "../stack/confirmation.ts";
 import { formatCliCommand } from "../stack/suggestedCommands.ts";
-import { diagnoseCluster } from "../status/diagnosis.ts";
+import { diagnoseCluster, listHangingMembers } from "../status/diagnosis.ts";
 import { describeRemainingQuorum } from "../status/quorum.ts";
 import { gatherStatusesBySshOrMetrics } from "../status/examine.ts";
 
@@ -33,7 +33,7 @@ export async function confirmAndFence(
   const rows = await gatherStatusesBySshOrMetrics(stack);
   printProgress(describeRemainingQuorum(diagnoseCluster({ members: rows }), names));
   if (!(await confirmation.ask(cluster, "fence"))) return false;
-  await fenceMembers(members, seconds);
+  await fenceMembers(members, seconds, listHangingMembers(rows));
   return true;
 }
 

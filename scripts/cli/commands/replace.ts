@@ -1,6 +1,6 @@
 /** `replace`, `restart` and `move-leader`: the commands that act on a single member. */
 
-import { getAwsApiConfig, identifyCaller } from "../aws/credentials.ts";
+import { identifyCaller } from "../aws/credentials.ts";
 import type { SshSession } from "../remote/sshSession.ts";
 import { callAgentVerify } from "../remote/verification.ts";
 import { getClusterName, requireMember, type StackMember } from "../stack/outputs.ts";
@@ -8,7 +8,6 @@ import { describeMemberCondition } from "../status/advice.ts";
 import {
   chooseReplacementMethod,
   diagnoseCluster,
-  isHealthUnknown,
   isInQuorum,
   type MemberCondition,
   type MemberDiagnosis,
@@ -20,6 +19,7 @@ import {
   queryGroupInstanceOrThrow,
 } from "../status/members.ts";
 import { describeRemainingQuorum } from "../status/quorum.ts";
+import { requireSuccessor } from "../status/successor.ts";
 import type { OperatorConfirmation } from "../stack/confirmation.ts";
 import { CommandRefusedError } from "../terminal/errors.ts";
 import { exitCodes, printResult, printProgress } from "../terminal/output.ts";
@@ -30,7 +30,6 @@ import { AgentCallError, callAgent } from "../remote/agentCalls.ts";
 import { openCluster } from "../remote/openCluster.ts";
 import { errorMessage } from "../../../components/contract/util/errorMessage.ts";
 import { withRetries } from "../../../components/contract/util/retry.ts";
-import { formatLaunchBlockers } from "../../../components/contract/limits/launchBlockers.ts";
 
 /** How long the agent waits for its turn to take the member down. */
 const turnTimeoutSeconds = 90;
@@ -91,7 +90,7 @@ async function requestReplacement({ session, member }: SelectedMember): Promise<
 /** Terminates an unhealthy member's instance through the EC2 API; returns the instance id. */
 async function terminateMemberInstance(
   { name, groupName }: StackMember,
-  isStuck: boolean,
+  doesVolumeHang: boolean,
 ): Promise<string> {
   await identifyCaller();
   // Take the id from Auto Scaling, because a compromised machine could report another instance's.
@@ -100,10 +99,9 @@ async function terminateMemberInstance(
     throw new CommandRefusedError(`${refusal}: ${errorMessage(error)}`, { cause: error });
   });
   if (instanceId === undefined) throw new CommandRefusedError(refusal);
-  const { EC2Client, TerminateInstancesCommand } = await import("@aws-sdk/client-ec2");
-  // Skip the OS shutdown if the volume hangs, because the shutdown would wait for it.
-  const input = { InstanceIds: [instanceId], ...(isStuck ? { SkipOsShutdown: true } : {}) };
-  await new EC2Client(getAwsApiConfig()).send(new TerminateInstancesCommand(input));
+  const { shouldSkipShutdown, terminateInstance } = await import("../aws/termination.ts");
+  const skipsShutdown = await shouldSkipShutdown({ member: name, instanceId, doesVolumeHang });
+  await terminateInstance(instanceId, skipsShutdown);
   return instanceId;
 }
 
@@ -150,23 +148,6 @@ function requireReplacementMethod(
   );
 }
 
-/** Refuses to give up a machine that may be serving, if no other could launch. */
-async function requireSuccessor(
-  { member, bucket }: SelectedMember,
-  found: MemberDiagnosis,
-): Promise<void> {
-  const { readLaunchBlockers } = await import("../aws/launches.ts");
-  const blockers = (await readLaunchBlockers([member], bucket))[member.name];
-  if (blockers === undefined) return;
-  const why = formatLaunchBlockers(blockers);
-  if (isInQuorum(found) || isHealthUnknown(found)) {
-    throw new CommandRefusedError(
-      `${member.name} keeps its machine, because no other could launch: ${why}. To terminate it anyway: \`${formatCliCommand("fence", member.name)}\``,
-    );
-  }
-  printProgress(`${member.name} will get no other machine for now: ${why}`);
-}
-
 /**
  * Finds a replacement that is under way, as after an interrupted `replace`. `old` is the machine
  * that terminates, if it is still there.
@@ -207,20 +188,21 @@ export async function runReplaceCommand(
     await waitUntilMemberServes(selected, seconds, goal);
     return exitCodes.ok;
   }
+  let method = requireReplacementMethod(found);
   const action =
-    requireReplacementMethod(found) === "agent"
+    method === "agent"
       ? "hands leadership over, stops etcd and terminates its machine"
       : `is not healthy (${describeMemberCondition(found)}), so this command terminates its machine`;
-  await requireSuccessor(selected, found);
+  await requireSuccessor(selected, found, method);
   printProgress(`${member.name} ${action}; the next machine takes over its volume and address`);
   printProgress(found.rest);
   if (!(await confirmation.ask(cluster, "replace it"))) return exitCodes.notConfirmed;
   // Check again: the member's health may have changed while the prompt was open.
   if (confirmation.isInteractive) {
     found = await selected.examine();
-    await requireSuccessor(selected, found);
+    method = requireReplacementMethod(found);
+    await requireSuccessor(selected, found, method);
   }
-  const method = requireReplacementMethod(found);
   const machine = found.row.instanceId ?? "its machine";
   setInterruptionReport({
     known: `${member.name} keeps its data, and a replacement that has begun goes on`,

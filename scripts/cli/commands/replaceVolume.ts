@@ -10,10 +10,11 @@ import {
   formatPulumiCommand,
   addStackFlagsToCommands,
 } from "../stack/suggestedCommands.ts";
-import { diagnoseCluster } from "../status/diagnosis.ts";
+import { diagnoseCluster, listHangingMembers } from "../status/diagnosis.ts";
 import { gatherMemberStatuses } from "../status/examine.ts";
 import { listDivergedCopyNotes } from "../status/members.ts";
 import { describeRemainingQuorum, describeVolumeLossRisk } from "../status/quorum.ts";
+import { requireSuccessor } from "../status/successor.ts";
 import type { OperatorConfirmation } from "../stack/confirmation.ts";
 import { UsageError } from "../terminal/errors.ts";
 import { exitCodes, printResult, printProgress } from "../terminal/output.ts";
@@ -44,7 +45,7 @@ export async function runReplaceVolumeCommand(
   const cluster = await readClusterNameTag(stack.members);
   confirmation.check(cluster);
   const rows = await gatherMemberStatuses(session, stack.members);
-  const hanging = rows.flatMap(({ name, agent }) => (agent?.wait === "volumeHangs" ? [name] : []));
+  const hanging = listHangingMembers(rows);
   const members = resolveMemberNames(stack, named.length > 0 ? named : hanging);
   if (members.length === 0) throw new UsageError("no member reports a volume that hangs: name one");
   const names = members.map(({ name }) => name);
@@ -55,6 +56,11 @@ export async function runReplaceVolumeCommand(
     throw new Error(
       `${cluster} serves, and would have no quorum without ${names.join(", ")}: replace one volume at a time, while all other members are healthy`,
     );
+  }
+  for (const row of rows) {
+    const member = members.find(({ name }) => name === row.name);
+    if (member === undefined) continue;
+    await requireSuccessor({ cluster, member, bucket: stack.backupBucket }, { row }, "ec2");
   }
   const ec2 = new EC2(getAwsApiConfig());
   const volumes = await Promise.all(
@@ -77,7 +83,7 @@ export async function runReplaceVolumeCommand(
     unknown: `whether the fencing of ${names.join(", ")} is complete`,
     next: `\`${resume}\``,
   });
-  await fenceMembers(members, seconds);
+  await fenceMembers(members, seconds, hanging);
   for (const [at, name] of names.entries()) {
     const Resources = volumes[at] ?? [];
     const Tags = [{ Key: ownerTagKeys.member, Value: formatAbandonedVolumeTag(name) }];

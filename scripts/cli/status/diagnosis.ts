@@ -113,6 +113,9 @@ export const isInQuorum = ({ row }: { readonly row: MemberStatusWithInstance }):
     classifyMemberCondition(row),
   );
 
+export const listHangingMembers = (rows: readonly MemberStatusRow[]): string[] =>
+  rows.flatMap(({ name, agent }) => (agent?.wait === "volumeHangs" ? [name] : []));
+
 export const isEtcdStopped = ({ contact, service }: MemberStatusRow): boolean =>
   contact === "answers" && (service === "inactive" || service === "failed");
 

@@ -1,11 +1,12 @@
 /**
- * The parts of EC2's client that the agent uses: six of its hundreds of calls take a tenth of its
+ * The parts of EC2's client that the agent uses: seven of its hundreds of calls take a tenth of its
  * memory. Loaded when first used.
  */
 export {
   AttachVolumeCommand,
   CreateTagsCommand,
   CreateVolumeCommand,
+  DescribeImagesCommand,
   DescribeVolumesCommand,
   DetachVolumeCommand,
   EC2Client,
