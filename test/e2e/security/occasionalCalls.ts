@@ -43,6 +43,8 @@ const occasionalCalls: readonly CallKind[] = [
       "s3:x-amz-server-side-encryption": ["aws:kms"],
     },
   })),
+  // A member is about to give up its machine.
+  { role: RoleKind.member, action: "ec2:DescribeImages", resource: "*", context: {} },
   // The leader is about to defragment another member.
   {
     role: RoleKind.member,

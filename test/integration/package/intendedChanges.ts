@@ -81,7 +81,7 @@ const changesByLastRelease: Readonly<Record<string, readonly Intended[]>> = {
       type: "aws:iam/rolePolicy:RolePolicy",
       names: /^etcd-m[123]/,
       only: ["policy"],
-      reason: "members may tag sources for expiry",
+      reason: "members may tag sources for expiry, and look up their image",
     },
     {
       op: "update",

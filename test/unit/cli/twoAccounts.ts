@@ -10,10 +10,15 @@ import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
+import { memberSecretNames } from "../../../components/contract/names/storage.ts";
 import { ownerTagKeys } from "../../../components/contract/names/tags.ts";
 import { clusterResources } from "../../support/operatorStack.ts";
 
 export const [staging, production] = ["111111111111", "222222222222"];
+
+const memberParameters = ["m1", "m2", "m3"].flatMap((member) =>
+  Object.values(memberSecretNames).map((what) => ({ Name: `/dev/${member}/${what}` })),
+);
 
 /** The state of a cluster `dev` in an account, created by a provider with these settings. */
 export function stateIn(account: string, settings: object = {}, base = "etcd") {
@@ -69,6 +74,7 @@ export async function startShell() {
       const answers: Record<string, string> = {
         GetCallerIdentity: `<Account>${account}</Account><Arn>arn:aws:iam::${account}:user/ada</Arn>`,
         AssumeRole: `<Credentials><AccessKeyId>${form.get("RoleArn")?.split(":")[4]}-role</AccessKeyId><SecretAccessKey>s</SecretAccessKey><SessionToken>t</SessionToken><Expiration>2099-01-01T00:00:00Z</Expiration></Credentials>`,
+        DescribeParameters: JSON.stringify({ Parameters: memberParameters }),
         DescribeAutoScalingGroups: `<AutoScalingGroups><member><DesiredCapacity>1</DesiredCapacity><Tags><member><Key>${ownerTagKeys.cluster}</Key><Value>dev</Value></member></Tags></member></AutoScalingGroups>`,
       };
       const result = results.get(action) ?? answers[action] ?? "";

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { stuckDetachTagKey } from "../../../../lab/front/rules/volumes.ts";
+import { hungVolumeTagKey, stuckDetachTagKey } from "../../../../lab/front/rules/volumes.ts";
 import { image, makeInterface } from "../../../support/lab/frontFixtures.ts";
 import { region } from "../../../support/lab/frontSupport.ts";
 import { poll } from "../../../support/poll.ts";
@@ -39,6 +39,24 @@ test("launches fail for lack of capacity until they are allowed again", async ()
   await assert.rejects(launch(), named("InsufficientInstanceCapacity"));
   await control("launches/allow");
   assert.match(await launch(), /^i-/);
+});
+
+test("a volume that hangs fails its machine's EBS check, and only a running machine has checks", async () => {
+  const [InstanceId, VolumeId] = [await launch(), await createVolume("a")];
+  const readChecks = async () =>
+    (await aws.ec2.describeInstanceStatus({ InstanceIds: [InstanceId] })).InstanceStatuses?.map(
+      (each) =>
+        [each.SystemStatus, each.InstanceStatus, each.AttachedEbsStatus].map(
+          (check) => check?.Status,
+        ),
+    );
+  await aws.ec2.attachVolume({ InstanceId, VolumeId, Device: "/dev/sdf" });
+  assert.deepEqual(await readChecks(), [["ok", "ok", "ok"]]);
+  const Tags = [{ Key: hungVolumeTagKey, Value: InstanceId }];
+  await aws.ec2.createTags({ Resources: [VolumeId], Tags });
+  assert.deepEqual(await readChecks(), [["ok", "ok", "impaired"]]);
+  await aws.ec2.terminateInstances({ InstanceIds: [InstanceId], SkipOsShutdown: true });
+  assert.deepEqual(await readChecks(), []);
 });
 
 test("a stuck volume stays detaching from a terminated machine, until it is detached by force", async () => {

@@ -1,12 +1,22 @@
-/** Tests that the agent keeps a serving machine if the next one could not read its boot objects. */
+/** Tests that the agent keeps a serving machine if the next one could not boot. */
 
+import { SuccessorCheck } from "../../../../scripts/agent/rollout/bootObjects.ts";
 import { convergeMember, type ConvergeMode } from "../../../../scripts/agent/rollout/converge.ts";
 import { fakeKeyArn, FakeS3 } from "../../../support/agent/fakeS3.ts";
 import { config } from "../config.ts";
 
-const mockWorld = { config: config(), service: "", drift: undefined as string | undefined };
+const imageId = "ami-0123456789abcdef0";
+const passwordKey = "/dev/m1/password-key";
+const base = config();
+const machineConfig = {
+  ...base,
+  machine: { ...base.machine, imageId },
+  access: { ...base.access, enabled: true, passwordKeys: [passwordKey] },
+} as typeof base;
+const mockWorld = { config: machineConfig, service: "", drift: undefined as string | undefined };
 
 jest.mock("etcd3", () => ({}));
+jest.mock("../../../../scripts/agent/adapters/os/log.ts");
 jest.mock("../../../../scripts/agent/adapters/os/files.ts", () => ({
   readFileIfExists: () => "old",
 }));
@@ -48,7 +58,34 @@ const { artifacts, bucket, region } = mockWorld.config;
 const artifact = `artifacts/${artifacts.etcd.sha256}`;
 const [approved, wanted] = ["config/m1/approved", "config/m1/wanted"];
 
+/** The name of the error with which AWS answers, by parameter or image. */
+const errors = new Map<string, string>();
+let imageStates: string[] = [];
+
+function answerLookup<T>(subject: string, answer: T): Promise<T> {
+  const name = errors.get(subject);
+  if (name === undefined) return Promise.resolve(answer);
+  return Promise.reject(Object.assign(new Error("its own words"), { name }));
+}
+
+const clients = {
+  ssm: () => ({
+    send: ({ input }: { input: { Name: string } }) =>
+      answerLookup(input.Name, { Parameter: { Value: "PRIVATE KEY-----" } }),
+  }),
+  // The image is deprecated, so EC2 lists it only on request.
+  ec2: () => ({
+    send: ({ input }: { input: { IncludeDeprecated?: boolean } }) => {
+      const listed = input.IncludeDeprecated === true ? imageStates : [];
+      return answerLookup(imageId, { Images: listed.map((State) => ({ State })) });
+    },
+  }),
+};
+const buildMachine = () => ({ member: "m1", bucket: s3.bucket, clients }) as never;
+
 beforeEach(() => {
+  errors.clear();
+  imageStates = ["available"];
   Object.assign(mockWorld, { service: "active", drift: "another image" });
   s3.archived.clear();
   s3.storeIsDown = false;
@@ -59,9 +96,10 @@ beforeEach(() => {
 });
 
 function attemptUpdate(mode: ConvergeMode): Promise<unknown> {
-  const machine = { member: "m1", bucket: s3.bucket } as never;
   const desired = { config: mockWorld.config, sha256: mode === "replace" ? "old" : "new" };
-  return convergeMember(machine, desired, mode).catch((error: unknown) => (error as Error).message);
+  return convergeMember(buildMachine(), desired, mode).catch(
+    (error: unknown) => (error as Error).message,
+  );
 }
 
 const kept = "m1 keeps its machine, because no other could launch:";
@@ -110,4 +148,55 @@ it.each([
   s3.objects.delete(artifact);
   arrange();
   expect(await attemptUpdate("converge")).toBe("goes ahead");
+});
+
+const { peerKey } = machineConfig.parameters;
+const lacksParameter = (name: string) =>
+  `${kept} Parameter Store lacks ${name}. Remedy: run \`pulumi up --refresh\``;
+
+it.each([...Object.values(machineConfig.parameters), passwordKey])(
+  "keeps the machine without %s",
+  async (name) => {
+    errors.set(name, "ParameterNotFound");
+    expect(await attemptUpdate("replace")).toBe(lacksParameter(name));
+    expect(await attemptUpdate("converge")).toBe(lacksParameter(name));
+  },
+);
+
+it("keeps the machine if only SSM knows yet that the KMS key is disabled", async () => {
+  errors.set(peerKey, "InvalidKeyId");
+  expect(await attemptUpdate("replace")).toBe(
+    `${kept} the KMS key of ${peerKey} cannot be used. Remedy: bring the key back, see \`etcd-cluster runbook something-was-deleted\`. SSM says: its own words`,
+  );
+});
+
+it.each([[[]], [["deregistered"]]])(
+  "keeps the machine if EC2 lists its image as %j",
+  async (states) => {
+    imageStates = states;
+    expect(await attemptUpdate("replace")).toBe(
+      `${kept} the image ${imageId} is not available. Remedy: set amiId to a current image of Debian 13, and run \`pulumi up\``,
+    );
+  },
+);
+
+it.each([
+  [peerKey, "AccessDeniedException"],
+  [peerKey, "TimeoutError"],
+  [imageId, "UnauthorizedOperation"],
+  [imageId, "RequestLimitExceeded"],
+])("blocks nothing if the lookup of %s fails with %s", async (subject, name) => {
+  errors.set(subject, name);
+  expect(await attemptUpdate("replace")).toBe("goes ahead");
+});
+
+it("does not take a later timeout for a repair, nor a lasting denial for a fault", async () => {
+  const check = new SuccessorCheck(buildMachine());
+  const findRefusal = () => check.findRefusal({ config: machineConfig, sha256: "old" });
+  errors.set(imageId, "UnauthorizedOperation").set(peerKey, "ParameterNotFound");
+  expect(await findRefusal()).toBe(lacksParameter(peerKey));
+  errors.set(peerKey, "TimeoutError");
+  expect(await findRefusal()).toBe(lacksParameter(peerKey));
+  errors.delete(peerKey);
+  expect(await findRefusal()).toBeUndefined();
 });
