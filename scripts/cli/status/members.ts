@@ -290,9 +290,11 @@ export function listStatusNotes(rows: readonly MemberStatusRow[], now: number): 
 const isLaunchProcessSuspended = ({ SuspendedProcesses = [] }: AutoScalingGroup): boolean =>
   SuspendedProcesses.some(({ ProcessName }) => ProcessName === "Launch");
 
+const isLaunch = ({ Description = "" }: Activity): boolean => Description.startsWith("Launching");
+
 /** Auto Scaling keeps activities for six weeks, and gives only a failed one a message. */
 function describeLastLaunch(activities: readonly Activity[]): string {
-  const last = activities.find(({ Description }) => Description?.startsWith("Launching"));
+  const last = activities.find(isLaunch);
   if (last === undefined) return "Auto Scaling lists no launch in the last six weeks.";
   const { StatusMessage, StatusCode = "unknown", Description = "" } = last;
   return StatusMessage ?? `its last launch has the status ${StatusCode} (${Description}).`;
@@ -344,13 +346,14 @@ export async function queryGroupInstanceOrThrow(groupName: string): Promise<Grou
   const staying = Instances.find(({ LifecycleState }) => !LifecycleState?.startsWith("Terminat"));
   const instanceId = (staying ?? Instances[0])?.InstanceId;
   if (instanceId !== undefined) return { instanceId };
-  const { Activities = [] } = await client.send(
-    new sdk.DescribeScalingActivitiesCommand({ AutoScalingGroupName: groupName }),
-    limit,
-  );
-  const health = explainMissingInstance(group, Activities);
+  const activities: Activity[] = [];
+  const query = { AutoScalingGroupName: groupName };
+  for await (const page of sdk.paginateDescribeScalingActivities({ client }, query, limit)) {
+    activities.push(...(page.Activities ?? []));
+    if (activities.some(isLaunch)) break;
+  }
   return {
-    health,
+    health: explainMissingInstance(group, activities),
     hasNoMachine: true,
     isLaunchSuspended: isLaunchProcessSuspended(group),
     ...(await queryDeletedResource(groupName)),

@@ -55,3 +55,21 @@ test("a missing group counts as deleted only in the cluster's account", async ()
   await activateTargetCluster({ ...target, account: production });
   assert.deepEqual(await queryGroupInstance(member.groupName), {});
 });
+
+test("the last launch is found behind short pages of activities, and no later page is read", async () => {
+  const pages = [
+    "",
+    "<member><Description>Terminating EC2 instance: i-1</Description></member>",
+    "<member><Description>Launching</Description><StatusMessage>No capacity.</StatusMessage></member>",
+  ];
+  shell.replies.set("DescribeScalingActivities", (_, body) => {
+    const at = Number(new URLSearchParams(body).get("NextToken"));
+    const page = `<Activities>${pages[at] ?? ""}</Activities><NextToken>${at + 1}</NextToken>`;
+    return [
+      200,
+      `<R><DescribeScalingActivitiesResult>${page}</DescribeScalingActivitiesResult></R>`,
+    ];
+  });
+  assert.equal((await queryGroupInstance(member.groupName)).health, "no machine: No capacity.");
+  assert.equal(shell.calls.filter((call) => call.endsWith("DescribeScalingActivities")).length, 3);
+});
