@@ -6,6 +6,7 @@ import * as pulumi from "@pulumi/pulumi";
 import * as aws from "../engine/aws.ts";
 import { requireMockedValue } from "../engine/mockedValues.ts";
 import { isMocked } from "../engine/runtime.ts";
+import { listAlarmRecipientWarnings } from "../plan/changes/alarmRecipient.ts";
 import { type HashedArtifactFile, resolveArtifactSources } from "../plan/machine/artifacts.ts";
 import { selectDefaultEtcdVersion } from "../plan/machine/defaultVersion.ts";
 import { ownerTagKeys } from "../contract/names/tags.ts";
@@ -135,6 +136,10 @@ export function createClusterContext(
     for (const text of listIgnored()) void pulumi.log.warn(text, component);
   });
   const inside = { parent: component, dependsOn: allowed };
+  // A refused run prints nothing but its refusal. Under mocks, no run creates a topic.
+  transition.allowed.apply(async () => {
+    if (!isMocked()) warn(listAlarmRecipientWarnings(options.monitoring, await records.state));
+  });
   const etcdVersion = transition.allowed.apply(({ shape }) => shape.etcdVersion);
   const sources = etcdVersion.apply((version) => resolveArtifactSources(options, version));
   return {
