@@ -113,6 +113,16 @@ groups:
           summary: "etcd has raised its CORRUPT alarm and accepts no writes: the members' data differs."
           description: "After `etcd-cluster migrate out` this alarm is expected: leave it. Otherwise, do not take a backup or move the leader, and follow docs/runbooks/members.md#repair-a-corrupt-member."
           runbook: "docs/operations.md#corrupt"
+      - alert: EtcdMachineOrVolumeLost
+        expr: "max(etcdcluster_machine_or_volume_lost_maximum{cluster=\"etcd\",member=\"\"}) > 0"
+        for: 1m
+        labels:
+          severity: warning
+          cluster: "etcd"
+        annotations:
+          summary: "A member has lost its machine or its data volume. The cluster repairs that by itself, and may have done so already."
+          description: "`etcd-cluster status` says whether the member is back, and for a week what was lost. The alarm clears within five minutes either way; a member that stays away raises `member-down`. Find the cause, above all if losses repeat (docs/runbooks/diagnose.md#why-was-a-machine-replaced). After a lost volume, run `pulumi up` (docs/runbooks/members.md#after-a-volume-was-lost). The alarm is expected after `unfence`, `replace-volume`, and `replace` of a member that hangs or does not answer."
+          runbook: "docs/operations.md#machine-or-volume-lost"
       - alert: EtcdPossibleDataLoss
         expr: "max(etcdcluster_possible_data_loss_maximum{cluster=\"etcd\",member=\"\"}) > 0"
         for: 1m

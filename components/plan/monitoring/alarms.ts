@@ -18,6 +18,7 @@ export function defineAlarms(settings: AlarmSettings): AlarmDefinition[] {
   return [
     ...defineQuorumAlarms(settings),
     ...defineMemberAlarms(settings),
+    resourceLossAlarm,
     dataLossAlarm,
     ...(settings.loadBalancer ? [defineBalancerAlarm(settings)] : []),
     ...(settings.bastion.create ? [bastionAlarm] : []),
@@ -235,6 +236,23 @@ function defineMemberAlarms({ size }: AlarmSettings): AlarmDefinition[] {
     },
   ];
 }
+
+const resourceLossAlarm: AlarmDefinition = {
+  key: "machine-or-volume-lost",
+  severity: AlarmSeverity.warning,
+  meaning:
+    "A member has lost its machine or its data volume. The cluster repairs that by itself, and may have done so already.",
+  action:
+    "`etcd-cluster status` says whether the member is back, and for a week what was lost. The alarm clears within five minutes either way; a member that stays away raises `member-down`. Find the cause, above all if losses repeat (docs/runbooks/diagnose.md#why-was-a-machine-replaced). After a lost volume, run `pulumi up` (docs/runbooks/members.md#after-a-volume-was-lost). The alarm is expected after `unfence`, `replace-volume`, and `replace` of a member that hangs or does not answer.",
+  metric: "machineOrVolumeLost",
+  scope: "cluster",
+  statistic: "Maximum",
+  comparison: ">",
+  threshold: 0,
+  unit: "no or yes",
+  periodSeconds: secondsPerMinute,
+  periods: 1,
+};
 
 function defineBalancerAlarm({ clusterName }: AlarmSettings): AlarmDefinition {
   return {

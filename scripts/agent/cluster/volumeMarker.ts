@@ -22,6 +22,18 @@ export const volumeMarkerSchema = z.strictObject({
 export type VolumeMarker = z.infer<typeof volumeMarkerSchema>;
 
 /**
+ * Names the machine that uses a volume. A machine that leaves in good order removes its claim, so
+ * one that the next machine finds shows a loss.
+ */
+export const volumeClaimSchema = z.object({
+  instanceId: z.string().regex(/^i-\w+$/),
+  /** The marker's machine when the claim was made. */
+  lastStartedOn: z.string().optional(),
+});
+
+export type VolumeClaim = z.infer<typeof volumeClaimSchema>;
+
+/**
  * Written to the volume before the member's name is put into `joined`. A volume with an intent and
  * without a log has never run etcd.
  */

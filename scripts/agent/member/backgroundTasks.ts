@@ -15,6 +15,7 @@ import { createFrozenEtcdTick } from "./frozenWatch.ts";
 import { createMemoryTick } from "./memoryWatch.ts";
 import { InstanceNoticeHandler } from "./notices.ts";
 import { createOsUpdateTick } from "./rebootWatch.ts";
+import { reportResourceLosses } from "./resourceLosses.ts";
 import type { BackgroundTask } from "./taskRunner.ts";
 import { tickUpkeep, upkeepIntervalMs } from "./upkeepTimer.ts";
 import { probeVolumeOnce } from "./volumeWatch.ts";
@@ -43,6 +44,7 @@ export function listBackgroundTasks(
     ["upload logs", "booted", 10_000, logUploadIntervalMs, () => tickLogUpload(machine), "logOnce"],
     ["update the SSH keys", "booted", 0, 60_000, createLoginsTick(machine)],
     ["configure cloud-init", "booted", 0, 600_000, configureCloudInit, "logOnce"],
+    ["report losses", "booted", 0, 5000, () => reportResourceLosses(machine), "logOnce"],
     ["admit clients", "booted", 0, 250, () => tickAdmission(machine), "logOnce"],
     ["send clients to the other members", "etcdStarted", 500, 500, () => noSpace.redirectClients()],
     ["clear NOSPACE", "etcdStarted", 0, 5000, (pause) => noSpace.tick(pause)],

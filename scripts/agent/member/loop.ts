@@ -30,6 +30,7 @@ import { CommitIndexRecorder, CommitIndexReporter } from "./commitIndex.ts";
 import { LogArchiver } from "../archive/logArchiver.ts";
 import { listBackgroundTasks } from "./backgroundTasks.ts";
 import { FactGatherer, type GatheredFacts } from "./observe.ts";
+import { noteResourceLosses } from "./resourceLosses.ts";
 import { runAction } from "./runAction.ts";
 import { createTaskRunner, type SetTaskCondition } from "./taskRunner.ts";
 import { recordActionEvent, recordObservedEvents } from "./roundEvents.ts";
@@ -159,6 +160,7 @@ class MemberAgent {
     const gathered = await this.#gatherer.gather(basis);
     const { facts, live, desired } = gathered;
     this.#isServing = facts.live.quorum && live.status !== undefined && !areClientsBlocked();
+    await noteResourceLosses(facts);
     const savedCommitIndex = await this.#keep(gathered);
     await recordObservedEvents(gathered);
     const action = nextAction(facts);

@@ -21,6 +21,7 @@ import { describeError, logLine } from "../adapters/os/log.ts";
 import { paths } from "../adapters/os/paths.ts";
 import { runOrThrow, runProgram } from "../adapters/os/process.ts";
 import { queryEtcdServiceState, stopEtcd } from "../adapters/os/systemd.ts";
+import { removeVolumeClaim } from "../adapters/volume/claim.ts";
 import { readVolumeIdInUse } from "../adapters/volume/device.ts";
 import { isEc2Error } from "../adapters/volume/ec2Volumes.ts";
 import { readVolumeMarker } from "../adapters/volume/filesystem.ts";
@@ -142,6 +143,7 @@ export async function drainAndTerminate(
       })
     : await stop();
   if (outcome.kind === "wait") return postponeTermination(outcome.needs);
+  await removeVolumeClaim();
   await withFailpoints("leave:unmount", unmountDataVolume);
   await detachDataVolume(machine, config);
   await withFailpoints("leave:terminate", () => terminateThisMachine(machine, because));

@@ -189,6 +189,7 @@ export function buildMetricData(facts: MemberMetricValues): MetricDatum[] {
     ...own,
     ...others,
     buildVolumeHangDatum(facts.cluster, 0),
+    buildLossDatum(facts.cluster, 0),
     ...datum("possibleDataLoss", "None", facts.possibleDataLoss).map(withoutMember),
     ...datum("memoryUsed", "Percent", facts.memoryUsedPercent).map(withoutMember),
     ...own.filter(({ MetricName }) => names.includes(MetricName ?? "")).map(withoutMember),
@@ -212,13 +213,22 @@ export async function publishMetrics(
  * The `volumeHangs` datum. Every member sends 0 with its other metrics; 1 is sent separately,
  * because gathering the other metrics may hang too.
  */
-export function buildVolumeHangDatum(cluster: string, Value: 0 | 1): MetricDatum {
-  return {
-    MetricName: "volumeHangs",
-    Dimensions: [{ Name: "Cluster", Value: cluster }],
-    Unit: "None",
-    Value,
-  };
+export function buildVolumeHangDatum(cluster: string, value: 0 | 1): MetricDatum {
+  return buildClusterFlagDatum("volumeHangs", cluster, value);
+}
+
+/** Likewise for `machineOrVolumeLost`, because a new machine sends no other metric until etcd runs. */
+export function buildLossDatum(cluster: string, value: 0 | 1): MetricDatum {
+  return buildClusterFlagDatum("machineOrVolumeLost", cluster, value);
+}
+
+function buildClusterFlagDatum(MetricName: string, cluster: string, Value: 0 | 1): MetricDatum {
+  return { MetricName, Dimensions: [{ Name: "Cluster", Value: cluster }], Unit: "None", Value };
+}
+
+/** Raises the alarm about a lost machine or volume. */
+export async function publishLossMetric(clients: AwsClients, cluster: string): Promise<void> {
+  await putMetricData(clients, [buildLossDatum(cluster, 1)]);
 }
 
 /** Raises the alarm about a volume that hangs. */

@@ -5,6 +5,10 @@ import { z } from "zod";
 import { errorMessage } from "../../../components/contract/util/errorMessage.ts";
 import { bucketKeys } from "../../../components/contract/names/storage.ts";
 import {
+  selectResourceLosses,
+  type ResourceLoss,
+} from "../../../components/contract/stored/resourceLosses.ts";
+import {
   listBucketBackups,
   readJsonObject,
   listBucketObjects,
@@ -16,7 +20,7 @@ import { getAwsClientConfig } from "../aws/credentials.ts";
 import { getProxyAgents } from "../aws/proxyAgent.ts";
 import { requireBackupBucket, type ClusterStackOutputs } from "../stack/outputs.ts";
 import { listReplacedCertificates, type ReplacedCertificate } from "./certificates.ts";
-import { readPossibleDataLoss, type PossibleDataLoss } from "./dataLoss.ts";
+import { listLossNoticeKeys, readPossibleDataLoss, type PossibleDataLoss } from "./dataLoss.ts";
 
 /** The period that `restore --at` accepts, in epoch milliseconds. The log archive may have gaps. */
 export interface RestorablePeriod {
@@ -25,7 +29,12 @@ export interface RestorablePeriod {
 }
 
 type BucketFact =
-  "withoutQuorum" | "lastBackupAt" | "restorable" | "possibleDataLoss" | "replacedCertificates";
+  | "withoutQuorum"
+  | "lastBackupAt"
+  | "restorable"
+  | "possibleDataLoss"
+  | "recentLosses"
+  | "replacedCertificates";
 
 /** The cluster's status according to its bucket, or the error that prevented reading it. */
 export type BackupBucketStatus =
@@ -38,6 +47,8 @@ export type BackupBucketStatus =
       readonly restorable: RestorablePeriod | null;
       /** The last week's automatic steps that may have lost acknowledged writes, newest first. */
       readonly possibleDataLoss: readonly PossibleDataLoss[];
+      /** The last week's lost machines and volumes, newest first; absent if there are none. */
+      readonly recentLosses?: readonly ResourceLoss[];
       /** Clients' certificates that are renewed but still trusted; absent if there are none. */
       readonly replacedCertificates?: readonly ReplacedCertificate[];
       /** Why a fact could not be read. Its field is then null, or an incomplete list. */
@@ -100,14 +111,25 @@ export async function readBucketStatus(stack: ClusterStackOutputs): Promise<Back
         Date.now(),
       ),
     );
-    const [[newest] = [], restorable = null, possibleDataLoss = [], replacedCertificates = []] =
-      await Promise.all([
-        listing.catch(markUnknown("lastBackupAt")),
-        period.catch(markUnknown("restorable")),
-        readPossibleDataLoss(client, bucket, record).catch(markUnknown("possibleDataLoss")),
-        replaced.catch(markUnknown("replacedCertificates")),
-      ]);
+    const now = Date.now();
+    const notices = listLossNoticeKeys(client, bucket, now);
+    const [
+      [newest] = [],
+      restorable = null,
+      possibleDataLoss = [],
+      noticeKeys = [],
+      replacedCertificates = [],
+    ] = await Promise.all([
+      listing.catch(markUnknown("lastBackupAt")),
+      period.catch(markUnknown("restorable")),
+      readPossibleDataLoss(client, bucket, record, now, notices).catch(
+        markUnknown("possibleDataLoss"),
+      ),
+      notices.catch(markUnknown("recentLosses")),
+      replaced.catch(markUnknown("replacedCertificates")),
+    ]);
     const withoutQuorum = (await Promise.all(reports)).flat();
+    const recentLosses = selectResourceLosses(noticeKeys, now);
     return {
       generation,
       isRollCall: phase === "rollCall",
@@ -115,6 +137,7 @@ export async function readBucketStatus(stack: ClusterStackOutputs): Promise<Back
       withoutQuorum,
       lastBackupAt: newest === undefined ? null : Date.parse(newest.takenAt),
       possibleDataLoss,
+      ...(recentLosses.length === 0 ? {} : { recentLosses }),
       ...(replacedCertificates.length === 0 ? {} : { replacedCertificates }),
       ...(Object.keys(unknown).length === 0 ? {} : { unknown }),
     };

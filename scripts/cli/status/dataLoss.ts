@@ -32,14 +32,14 @@ export interface PossibleDataLoss {
 /** The limit is for each member, so that one member's notices cannot hide another's. */
 const maxNoticesPerMember = 10;
 
-/** Newest first. */
-export async function readPossibleDataLoss(
+const { status: week } = lossNoticeLifetimeMs;
+
+/** The keys of the last week's notices, of lost data and of lost machines and volumes. */
+export async function listLossNoticeKeys(
   client: S3Client,
   Bucket: string,
-  record: GenerationSources,
-  now = Date.now(),
-): Promise<PossibleDataLoss[]> {
-  const { status: week } = lossNoticeLifetimeMs;
+  now: number,
+): Promise<string[]> {
   const listings = await Promise.all(
     allMemberNames.map(async (member) => {
       const Prefix = bucketKeys.lossNotices(member);
@@ -48,7 +48,18 @@ export async function readPossibleDataLoss(
       return objects.flatMap(({ Key }) => Key ?? []);
     }),
   );
-  const all = selectLossNotices(listings.flat(), record, now, week);
+  return listings.flat();
+}
+
+/** Newest first. */
+export async function readPossibleDataLoss(
+  client: S3Client,
+  Bucket: string,
+  record: GenerationSources,
+  now = Date.now(),
+  keys = listLossNoticeKeys(client, Bucket, now),
+): Promise<PossibleDataLoss[]> {
+  const all = selectLossNotices(await keys, record, now, week);
   const newest = allMemberNames
     .flatMap((name) => all.filter(({ member }) => member === name).slice(0, maxNoticesPerMember))
     .sort((a, b) => b.at - a.at);

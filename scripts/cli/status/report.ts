@@ -114,6 +114,17 @@ function describePossibleDataLoss({ bucket }: ClusterStatusFacts, verbose: boole
   return hasRecovered ? [...notes, adviceAfterRecovery] : notes;
 }
 
+function describeRecentLosses({ bucket }: ClusterStatusFacts): string[] {
+  if (bucket === undefined || "problem" in bucket) return [];
+  const problem = bucket.unknown?.recentLosses;
+  if (problem !== undefined) return [`last loss: not known: ${problem}`];
+  const { recentLosses = [] } = bucket;
+  const [last] = recentLosses;
+  if (last === undefined) return [];
+  const count = recentLosses.length > 1 ? ` (${recentLosses.length} losses in 7 days)` : "";
+  return [`last loss: ${last.member}'s ${last.kind}, noticed ${formatUtcSecond(last.at)}${count}`];
+}
+
 function describeRenewals({ bucket }: ClusterStatusFacts, verbose: boolean): string[] {
   if (bucket === undefined || "problem" in bucket) return [];
   const problem = bucket.unknown?.replacedCertificates;
@@ -225,6 +236,7 @@ export function formatStatusDetails(
     ...describeUnmanagedUsers(members),
     ...describeRaisedAlarms(findings),
     ...describeSubscribers(findings.alarms?.hasSubscriber),
+    ...describeRecentLosses(findings),
     ...describePossibleDataLoss(findings, verbose),
     ...(verbose
       ? listStatusNotes(members, now).map(fillCommandPlaceholders)

@@ -28,8 +28,8 @@ const place = () => ({ env: cluster.environment, timeoutSeconds: 900 });
 const command = async (...args: string[]) => (await must("etcd-cluster", args, place())).stdout;
 async function showStatus(): Promise<string> {
   const { stdout } = await run("etcd-cluster", ["status"], place());
-  // These tests reboot one member after another.
-  assertOnlyToleratedAlarms(stdout, ["leader-changes", "quorum-at-risk"]);
+  // These tests reboot one member after another, and destroy machines.
+  assertOnlyToleratedAlarms(stdout, ["leader-changes", "quorum-at-risk", "machine-or-volume-lost"]);
   return stdout;
 }
 const etcdctl = async (...args: string[]) => command("etcdctl", "--", ...args);

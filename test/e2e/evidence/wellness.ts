@@ -6,13 +6,13 @@ import { assertOnlyToleratedAlarms } from "../../support/toleratedAlarms.ts";
 import type { Cluster } from "../faults/harness/cluster.ts";
 import { run } from "../lab/support.ts";
 
-/** `leader-changes` may be raised, because earlier scenarios have restarted the members. */
+/** Two alarms may be raised, because earlier scenarios have restarted members and ended machines. */
 export async function untilAllIsWell({ environment: env }: Cluster): Promise<void> {
   const lookAtStatus = async () => {
     const json = await run("etcd-cluster", ["status", "--json"], { env });
     assert.partialDeepStrictEqual(JSON.parse(json.stdout), { healthy: true });
     const { stdout } = await run("etcd-cluster", ["status"], { env });
-    assertOnlyToleratedAlarms(stdout, ["leader-changes"]);
+    assertOnlyToleratedAlarms(stdout, ["leader-changes", "machine-or-volume-lost"]);
   };
   await eventually(lookAtStatus, 240, 10_000);
 }

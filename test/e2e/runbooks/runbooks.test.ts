@@ -41,7 +41,12 @@ const selected = all.filter(({ anchor }, at) => at === 0 || anchors.includes(anc
 const scripts = scriptsOf(selected, "etcd-dev");
 
 /** The rehearsals kill, replace, add and remove members in quick succession. */
-const rehearsedAlarms = ["leader-changes", "quorum-at-risk", "members-unexpected"];
+const rehearsedAlarms = [
+  "leader-changes",
+  "quorum-at-risk",
+  "members-unexpected",
+  "machine-or-volume-lost",
+];
 
 /** The lab's shell, with the plain etcdctl that one rehearsal asks its reader to have. */
 async function buildReaderEnvironment() {

@@ -88,6 +88,18 @@ const changesByLastRelease: Readonly<Record<string, readonly Intended[]>> = {
       type: "aws:s3/bucketLifecycleConfiguration:BucketLifecycleConfiguration",
       reason: "tagged sources expire",
     },
+    {
+      op: "create",
+      type: "aws:cloudwatch/metricAlarm:MetricAlarm",
+      names: /-machine-or-volume-lost$/,
+      reason: "the owner hears of a loss that has healed",
+    },
+    {
+      op: "update",
+      type: "aws:cloudwatch/dashboard:Dashboard",
+      only: ["dashboardBody"],
+      reason: "it lists the new alarm",
+    },
   ],
   ad8460f: [
     {

@@ -17,6 +17,7 @@ import { resolveClusterOptions } from "../../../components/plan/settings/options
 import { formatPrometheusRules } from "../../../components/plan/monitoring/prometheusRules.ts";
 import {
   buildVolumeHangDatum,
+  buildLossDatum,
   buildMetricData,
   type MemberMetricValues,
 } from "../../../scripts/agent/upkeep/metrics.ts";
@@ -26,6 +27,7 @@ import {
   MetricDataStore,
   evaluateAlarmAt,
 } from "../../../lab/front/alarmEvaluation.ts";
+import { lossAlarmMs } from "../../../scripts/agent/decisions/member/resourceLosses.ts";
 import { expectGolden } from "../../support/golden.ts";
 
 const basisOf = (size: number): AlarmSettings =>
@@ -85,7 +87,10 @@ const among = (member: string, size: number, ...distrusted: readonly string[]) =
     ),
   );
 
-type Change = (minute: number, member: string) => Partial<MemberMetricValues> | "silent" | "hangs";
+type Change = (
+  minute: number,
+  member: string,
+) => Partial<MemberMetricValues> | "silent" | "hangs" | "lost";
 
 /** Minutes of health before a cause, in which every alarm has all the data it looks at. */
 const before = 60;
@@ -107,12 +112,13 @@ function published(
       if (changes !== "silent") {
         const facts = {
           ...wellAt(minute + before, member, size),
-          ...(changes === "hangs" ? {} : changes),
+          ...(typeof changes === "string" ? {} : changes),
         };
         const Timestamp = new Date((minute * 60 + 2 + 2 * at) * 1000);
         const data = [
           ...buildMetricData(facts),
           ...(changes === "hangs" ? [buildVolumeHangDatum("etcd", 1)] : []),
+          ...(changes === "lost" ? [buildLossDatum("etcd", 1)] : []),
         ];
         recorded.add(
           data.map((datum) => ({ ...datum, Timestamp })),
@@ -304,6 +310,11 @@ describe("raised for its cause only", () => {
       },
     ],
     ["a volume that hangs", (_, of) => (of === "m2" ? "hangs" : {}), { "etcd-volume-hangs": 1 }],
+    [
+      "a lost machine or volume",
+      (_, of) => (of === "m2" ? "lost" : {}),
+      { "etcd-machine-or-volume-lost": 1 },
+    ],
     ["a named wait that lasts", only("m2", { wait: "rollCall" }), { "etcd-waiting": 15 }],
     [
       "an agent that cannot read etcd's metrics",
@@ -607,3 +618,19 @@ describe("Prometheus's rules", () => {
     }
   });
 });
+
+test.each([0, 20, 50])(
+  "a loss raises its alarm, which clears within five minutes, if data are %i s late",
+  (delaySeconds) => {
+    for (let lostAt = 0; lostAt < 60; lostAt += 7) {
+      const recorded = published(() => ({}), 10, 3, -before, delaySeconds);
+      for (let at = lostAt; at < lostAt + lossAlarmMs / 1000; at += 5) {
+        const datum = { ...buildLossDatum("etcd", 1), Timestamp: new Date(1000 * at) };
+        recorded.add([datum], delaySeconds);
+      }
+      const { first, last } = raised(recorded, 5);
+      expect([Object.keys(first), last]).toEqual([["etcd-machine-or-volume-lost"], []]);
+      expect(first["etcd-machine-or-volume-lost"]).toBeLessThanOrEqual(2);
+    }
+  },
+);

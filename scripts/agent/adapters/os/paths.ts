@@ -119,6 +119,8 @@ export const paths = {
   killedRuns: `${agentRootFolder}/run/etcd-cluster/killed-runs`,
   /** This machine's recent notices of possible data loss, whether or not the bucket has them. */
   lossNotices: `${agentRootFolder}/var/cache/etcd-cluster/loss-notices.json`,
+  /** The lost machines and volumes that this machine has noticed, one file each. */
+  resourceLosses: `${agentRootFolder}/var/cache/etcd-cluster/resource-losses`,
   /** The step that a recovery is at, for `status`. */
   recoveryStep: `${agentRootFolder}/run/etcd-cluster/recovery-step.json`,
   /** The recent peak of the memory in use, in percent. */
@@ -194,6 +196,8 @@ export const paths = {
   drillTimes: `${agentRootFolder}${dataVolumeMountPoint}/upkeep/drills.json`,
   /** Exists while the data is not known to enforce access control, and contains the reason. */
   unenforced: `${agentRootFolder}${dataVolumeMountPoint}/upkeep/unenforced.json`,
+  /** Names the machine that uses the volume, until that machine leaves in good order. */
+  claim: `${agentRootFolder}${dataVolumeMountPoint}/upkeep/claim.json`,
   /** Held while a backup is taken. */
   backupLock: `${agentRootFolder}${backupLockPath}`,
   /** Held while the log archive is replayed for an operator. */

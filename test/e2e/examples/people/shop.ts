@@ -143,7 +143,8 @@ export function signIn(stack: ExampleStack, outputs: ShopOutputs, role: string, 
   const succeed = async (line: string): Promise<string> => {
     const { code, stdout, stderr } = await attempt(line);
     // Restores and replaced machines take members away, one after another.
-    if (code === 3) assertOnlyToleratedAlarms(stdout, ["leader-changes", "quorum-at-risk"]);
+    const tolerated = ["leader-changes", "quorum-at-risk", "machine-or-volume-lost"];
+    if (code === 3) assertOnlyToleratedAlarms(stdout, tolerated);
     else assert.equal(code, 0, `${line}\n${stdout}\n${stderr}`);
     return stdout;
   };

@@ -86,6 +86,9 @@ jest.mock("../../../../scripts/agent/adapters/machine/agentState.ts", () => mock
 jest.mock("../../../../scripts/agent/adapters/machine/artifacts.ts", () => mockModule());
 jest.mock("../../../../scripts/agent/adapters/machine/eventSpool.ts", () => mockModule());
 jest.mock("../../../../scripts/agent/adapters/os/process.ts", () => mockModule());
+jest.mock("../../../../scripts/agent/adapters/volume/claim.ts", () =>
+  mockModule({ removeVolumeClaim: () => mockWorld.steps.push("unclaim") }),
+);
 jest.mock("../../../../scripts/agent/adapters/volume/device.ts", () => mockModule());
 jest.mock("../../../../scripts/agent/rollout/caRotation.ts", () => mockModule());
 
@@ -116,4 +119,7 @@ it.each([
   failDuringCall(names);
   await drainAndTerminate(machine, mockConfig, "a test");
   expect(mockWorld.steps.includes("leave:stop")).toBe(isStopped);
+  expect(mockWorld.steps.filter((step) => ["unclaim", "leave:unmount"].includes(step))).toEqual(
+    isStopped ? ["unclaim", "leave:unmount"] : [],
+  );
 });

@@ -16,6 +16,7 @@ import { queryMemberStatus } from "../../../../scripts/cli/status/members.ts";
 import { confirmByFlag } from "../../../../scripts/operator/shared/confirmation.ts";
 import { CommandRefusedError } from "../../../../scripts/cli/terminal/errors.ts";
 import { buildLossNoticeKey } from "../../../../components/contract/stored/lossNotices.ts";
+import { buildResourceLossKey } from "../../../../components/contract/stored/resourceLosses.ts";
 import { ownerTagKeys } from "../../../../components/contract/names/tags.ts";
 import { buildStateWithOutputs, hostKey, outputs } from "../../../support/operatorStack.ts";
 import { frozen, healthy, noQuorum, stopped } from "../agentAnswers.ts";
@@ -132,6 +133,40 @@ test("a raised alarm sets the exit code and leaves `healthy`; one that cannot be
     "etcd-cluster runbook fsync-slow",
   ]);
   assert.deepEqual(await run("denied"), [0, true, "dev is healthy: 1 of 1 members is up."]);
+});
+
+test("the last lost machine or volume is shown, and changes neither verdict nor exit code", async () => {
+  deploy(healthy);
+  const now = Date.now();
+  const machine = { at: now - 6 * 86_400_000, member: "m2", kind: "machine", id: "i-0000000a" };
+  const volume = { at: now - 60_000, member: "m2", kind: "volume", id: "vol-0000000b" };
+  const expired = { ...machine, at: now - 8 * 86_400_000, id: "i-0000000c" };
+  const repeated = { ...machine, at: now - 1000 };
+  const record = { clusterUid: randomUUID(), generation: 1, source: { kind: "new" } };
+  shell.results.set("DescribeAlarms", alarm("OK"));
+  shell.replies.set("GET", ({ url = "" }) => {
+    const prefix = new URL(url, "http://s3").searchParams.get("prefix");
+    if (prefix === null) return [200, JSON.stringify(record)];
+    const contents = [expired, machine, volume, repeated]
+      .map(buildResourceLossKey)
+      .flatMap((key) => (key.startsWith(prefix) ? `<Contents><Key>${key}</Key></Contents>` : []));
+    return [200, `<ListBucketResult>${contents.join("")}</ListBucketResult>`];
+  });
+  const { result, text } = await capture(async () => runStatusCommand(false, false));
+  const time = `${new Date(volume.at).toISOString().slice(0, 19)}Z`;
+  assert.deepEqual(
+    [result, text.match(/^dev .*|.*loss.*/gm)],
+    [
+      0,
+      [
+        "dev is healthy: 1 of 1 members is up.",
+        `last loss: m2's volume, noticed ${time} (2 losses in 7 days)`,
+      ],
+    ],
+  );
+  const json = await capture(async () => runStatusCommand(true, false));
+  const { bucket } = JSON.parse(json.text) as { bucket: { recentLosses: unknown } };
+  assert.deepEqual([json.result, bucket.recentLosses], [0, [volume, machine]]);
 });
 
 test("possible data loss and a diverged copy are shown, and change neither verdict nor exit code", async () => {
