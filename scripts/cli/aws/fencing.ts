@@ -136,15 +136,26 @@ export async function unfenceMembers(members: readonly StackMember[]): Promise<v
   await Promise.all(members.map((member) => setGroupCapacity(member, 1)));
 }
 
+/** A report holds only for its instance: the member may have got another while a prompt was open. */
+interface HangReport {
+  readonly name: string;
+  readonly instanceId: string | null;
+}
+
 /**
  * Terminates a fenced member's instance at once if it cannot shut down, because Auto Scaling would
  * wait for that. A failure only costs time.
  */
-async function switchOffIfStuck(member: StackMember, doesVolumeHang: boolean): Promise<void> {
+async function switchOffIfStuck(
+  member: StackMember,
+  hanging: readonly HangReport[],
+): Promise<void> {
   try {
     const found = await findMemberGroup(member);
     if (typeof found === "string") throw new Error(found);
+    const report = hanging.find(({ name }) => name === member.name);
     for (const { InstanceId: instanceId = "" } of found.group.Instances ?? []) {
+      const doesVolumeHang = report?.instanceId === instanceId;
       const instance = { member: member.name, instanceId, doesVolumeHang };
       if (await shouldSkipShutdown(instance)) await terminateInstance(instanceId, true);
     }
@@ -161,10 +172,10 @@ async function switchOffIfStuck(member: StackMember, doesVolumeHang: boolean): P
 export async function fenceMembers(
   members: readonly StackMember[],
   seconds: number,
-  hanging: readonly string[] = [],
+  hanging: readonly HangReport[] = [],
 ): Promise<void> {
   await Promise.all(members.map((member) => setGroupCapacity(member, 0)));
-  await Promise.all(members.map((each) => switchOffIfStuck(each, hanging.includes(each.name))));
+  await Promise.all(members.map((each) => switchOffIfStuck(each, hanging)));
   const poll = async (): Promise<PollResult<true>> => {
     const left = await listFencingProblems(members);
     return left.length === 0 ? { done: true } : { still: left.join("; ") };

@@ -46,7 +46,10 @@ export async function runReplaceVolumeCommand(
   confirmation.check(cluster);
   const rows = await gatherMemberStatuses(session, stack.members);
   const hanging = listHangingMembers(rows);
-  const members = resolveMemberNames(stack, named.length > 0 ? named : hanging);
+  const members = resolveMemberNames(
+    stack,
+    named.length > 0 ? named : hanging.map(({ name }) => name),
+  );
   if (members.length === 0) throw new UsageError("no member reports a volume that hangs: name one");
   const names = members.map(({ name }) => name);
   const diagnosis = diagnoseCluster({ members: rows });

@@ -113,8 +113,8 @@ export const isInQuorum = ({ row }: { readonly row: MemberStatusWithInstance }):
     classifyMemberCondition(row),
   );
 
-export const listHangingMembers = (rows: readonly MemberStatusRow[]): string[] =>
-  rows.flatMap(({ name, agent }) => (agent?.wait === "volumeHangs" ? [name] : []));
+export const listHangingMembers = (rows: readonly MemberStatusRow[]): MemberStatusRow[] =>
+  rows.filter(({ agent }) => agent?.wait === "volumeHangs");
 
 export const isEtcdStopped = ({ contact, service }: MemberStatusRow): boolean =>
   contact === "answers" && (service === "inactive" || service === "failed");

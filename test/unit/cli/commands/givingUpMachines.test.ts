@@ -22,7 +22,11 @@ after(() => {
 process.env = { ...shell.variables, AWS_PROFILE: "staging" };
 setClusterSelection({ stack: "dev" });
 
-const hanging = { ...frozen, agent: { ...frozen.agent, state: "waiting", wait: "volumeHangs" } };
+const hanging = {
+  ...frozen,
+  instanceId: "i-3",
+  agent: { ...frozen.agent, state: "waiting", wait: "volumeHangs" },
+};
 const allKeys = ["server-key-2", "peer-key-2", "agent-key-2", "ssh-host-key"];
 
 /** m1 and m2 are healthy. m3 answers like this, or not at all, and has these parameters. */
@@ -121,6 +125,13 @@ for (const [command, endings] of [
   test(`${command} waits neither for the keys nor for the shutdown if the volume hangs`, async () => {
     deploy(hanging, []);
     assert.deepEqual((await runCommand(command)).endings, endings);
+  });
+}
+
+for (const command of ["fence", "replace-volume"] as const) {
+  test(`${command} shuts down a machine that has replaced the hanging one meanwhile`, async () => {
+    deploy({ ...hanging, instanceId: "i-before" });
+    assert.deepEqual((await runCommand(command)).endings, ["fenced"]);
   });
 }
 
