@@ -86,6 +86,8 @@ test("the job's check passes only a checkout that contains the last update's com
 
   await git("checkout", older);
   await succeed({}, { command: ["refresh", "--yes", "--skip-preview"] });
+  const failed = await stack.run({ size: 0 });
+  assert.ok(failed.failed, failed.said);
   const behind = await check();
   assert.equal(behind.exitCode, 1);
   assert.ok(behind.stderr.includes(`commit ${newer}, which this checkout lacks`), behind.stderr);
