@@ -26,6 +26,8 @@ export interface ScalingEngineDependencies {
 export class AutoScalingEngine {
   private readonly deps: ScalingEngineDependencies;
   private readonly groups = new Map<string, ScalingGroup>();
+  /** The groups that were deleted, newest first. AWS keeps their activities. */
+  private readonly deleted: ScalingGroup[] = [];
   private running: Promise<void> | undefined;
   private needsAnotherRound = false;
 
@@ -35,6 +37,10 @@ export class AutoScalingEngine {
 
   list(region: string): readonly ScalingGroup[] {
     return [...this.groups.values()].filter((group) => group.region === region);
+  }
+
+  listDeleted(region: string): readonly ScalingGroup[] {
+    return this.deleted.filter((group) => group.region === region);
   }
 
   find(region: string, name: string): ScalingGroup | undefined {
@@ -119,6 +125,7 @@ export class AutoScalingEngine {
     if (group === undefined) return;
     switch (step.kind) {
       case "remove":
+        this.deleted.unshift(group);
         this.groups.delete(`${region}/${name}`);
         this.save();
         return;

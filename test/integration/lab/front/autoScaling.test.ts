@@ -91,4 +91,15 @@ test("a deleted group ends its machine and goes", async () => {
     return AutoScalingGroups.length === 0 ? true : undefined;
   });
   assert.equal((await stateOf(last))?.State?.Name, "terminated");
+  const list = (IncludeDeletedGroups: boolean) =>
+    aws.autoscaling.describeScalingActivities({
+      AutoScalingGroupName: "g-m1",
+      IncludeDeletedGroups,
+    });
+  await assert.rejects(list(false), { name: "ValidationError" });
+  const [newest] = (await list(true)).Activities ?? [];
+  assert.deepEqual(
+    [newest?.Description, newest?.AutoScalingGroupState],
+    [`Terminating EC2 instance: ${last}`, "Deleted"],
+  );
 });
