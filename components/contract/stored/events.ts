@@ -47,6 +47,12 @@ export interface ClusterEvent {
    * because readers take a changed text for an overwritten event.
    */
   readonly revisions?: readonly number[] | undefined;
+  /**
+   * Set for a change of the writer's leader. `role` is `leads`, `follows`, or `lost`, for which
+   * `term` is that of the lost leader; a newer release may add others.
+   */
+  readonly leadership?:
+    { readonly generation: number; readonly term: number; readonly role: string } | undefined;
 }
 
 /** The content of one S3 object of the event log. */
@@ -60,6 +66,7 @@ export const eventBatchSchema = z
       person: z.string().optional(),
       verb: z.string().optional(),
       revisions: z.array(z.int()).optional(),
+      leadership: z.object({ generation: z.int(), term: z.int(), role: z.string() }).optional(),
     }),
   )
   .max(clusterEventLimits.perObject + 1);
@@ -75,6 +82,26 @@ export function buildEventKeyPrefix(writer: string, at: number): string {
 /** The S3 key of an event object. `unique` separates objects written in the same millisecond. */
 export function buildEventObjectKey(writer: string, at: number, unique: string): string {
   return `${buildEventKeyPrefix(writer, at)}-${unique}.json`;
+}
+
+/**
+ * The S3 key of a member's upload. It begins with a time that none of its events is after, and ends
+ * with that of the oldest, by which a reader finds events that were stored late.
+ */
+export function buildEventUploadKey(
+  member: string,
+  events: readonly ClusterEvent[],
+  now: number,
+  unique: string,
+): string {
+  const times = [now, ...events.map(({ at }) => at)];
+  return buildEventObjectKey(member, Math.max(...times), `${unique}-from${Math.min(...times)}`);
+}
+
+/** The time of an upload's oldest event; undefined for the keys of releases up to 0.5.0. */
+export function parseOldestEventTime(key: string): number | undefined {
+  const [, time] = /-from(\d+)\.json$/.exec(key) ?? [];
+  return time === undefined ? undefined : Number(time);
 }
 
 /** Prefix of the agent's debug messages, which the CLI shows only with `--verbose`. */

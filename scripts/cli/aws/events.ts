@@ -11,6 +11,7 @@ import {
   buildEventKeyPrefix,
   eventBatchSchema,
   cliEventWriter,
+  parseOldestEventTime,
   type ClusterEvent,
   type CommandOutcome,
 } from "../../../components/contract/stored/events.ts";
@@ -35,29 +36,41 @@ export interface ClusterEventListing {
  */
 const eventReadLimits = { read: 2000, listed: 100_000, atOnce: 16 } as const;
 
+/**
+ * A member of 0.5.0 or earlier holds back at most two objects, and their keys do not say how old
+ * their events are.
+ */
+const maxLateOldObjects = 2;
+
+/** Keys begin with the upload's time, so those after the period are searched for late events. */
 async function listEventKeys(
   client: S3Client,
   Bucket: string,
   by: string,
   since: number,
   until: number,
-): Promise<string[]> {
+): Promise<{ readonly keys: string[]; readonly isComplete: boolean }> {
   const range = {
     Bucket,
     Prefix: bucketKeys.events(by),
     StartAfter: buildEventKeyPrefix(by, since),
   };
   const keys: string[] = [];
+  const end = until < Infinity ? buildEventKeyPrefix(by, until + 1) : undefined;
+  let [listed, later] = [0, 0];
   for await (const { Contents = [] } of paginateListObjectsV2({ client }, range)) {
-    keys.push(...Contents.flatMap(({ Key }) => Key ?? []));
-    // Keys carry the upload time, so the first object after the period may hold events from it.
-    const next = keys.findIndex(
-      (key) => until < Infinity && key > buildEventKeyPrefix(by, until + 1),
-    );
-    if (next >= 0) return keys.slice(0, next + 1);
-    if (keys.length > eventReadLimits.listed) break;
+    if (listed >= eventReadLimits.listed) return { keys, isComplete: false };
+    listed += Contents.length;
+    for (const { Key = "" } of Contents) {
+      const isLater = end !== undefined && Key > end;
+      // A command's key has the time of its event.
+      if (isLater && by === cliEventWriter) return { keys, isComplete: true };
+      if (isLater) later += 1;
+      const oldest = parseOldestEventTime(Key);
+      if (oldest === undefined ? later <= maxLateOldObjects : oldest <= until) keys.push(Key);
+    }
   }
-  return keys;
+  return { keys, isComplete: true };
 }
 
 /** Gives one line for each of S3's error codes, because an unusable key fails every object. */
@@ -89,7 +102,12 @@ export async function readClusterEvents(
   const problems: string[] = [];
   const failures = new Map<string, unknown>();
   const readAll = async (by: string): Promise<void> => {
-    const listed = await listEventKeys(client, bucket, by, since, until);
+    const { keys: listed, isComplete } = await listEventKeys(client, bucket, by, since, until);
+    if (!isComplete) {
+      problems.push(
+        `${by} has more than ${eventReadLimits.listed} objects of events after --since, and the later ones were not searched`,
+      );
+    }
     if (listed.length > eventReadLimits.read) {
       problems.push(
         `${by} has more than ${eventReadLimits.read} objects of events, and only so many were read: choose a shorter period with --since and --until`,

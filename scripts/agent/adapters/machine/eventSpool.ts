@@ -29,19 +29,22 @@ export function enableEventSpool(): void {
 /**
  * Records an event, with the name of the operator whose command this process runs. Never throws.
  * The text must not contain a client's key or value.
+ *
+ * @param at when it happened, if that was before now
  */
-export function recordEvent(kind: ClusterEventKind, text: string): void {
-  if (!isEventSpoolEnabled) return;
+export function recordEvent(kind: ClusterEventKind, text: string, at: number = Date.now()): void {
   const operator = parseOperatorLogin(process.env["SUDO_USER"]);
   const by = operator === undefined ? "" : ` (by ${operator})`;
-  const event: ClusterEvent = {
-    at: Date.now(),
-    kind,
-    text: text.slice(0, clusterEventLimits.text - by.length) + by,
-  };
+  spoolEvent({ at, kind, text: text.slice(0, clusterEventLimits.text - by.length) + by });
+}
+
+/** Records an event as it is. Never throws. */
+export function spoolEvent(event: ClusterEvent): void {
+  if (!isEventSpoolEnabled) return;
+  const line = `${JSON.stringify({ ...event, at: Math.floor(event.at) })}\n`;
   try {
     if ((statSync(paths.events, { throwIfNoEntry: false })?.size ?? 0) > maxEventSpoolBytes) return;
-    appendFileSync(paths.events, `${JSON.stringify(event)}\n`, { mode: 0o600 });
+    appendFileSync(paths.events, line, { mode: 0o600 });
   } catch {
     // A failure to record an event must not fail the caller.
   }
@@ -54,12 +57,16 @@ export function recordEvent(kind: ClusterEventKind, text: string): void {
 export async function recordEventIfChanged(
   topic: string,
   [kind, text]: PendingEvent,
-  { by = text, atFirst = "" }: { readonly by?: string; readonly atFirst?: string } = {},
+  {
+    by = text,
+    atFirst = "",
+    at,
+  }: { readonly by?: string; readonly atFirst?: string; readonly at?: number } = {},
 ): Promise<void> {
   if (!isEventSpoolEnabled) return;
   try {
     if (by === ((await readFileIfExists(paths.lastEvent(topic))) ?? atFirst)) return;
-    recordEvent(kind, text);
+    recordEvent(kind, text, at);
     await writeFileDurably(paths.lastEvent(topic), by);
   } catch {
     // A failure to record an event must not fail the caller.

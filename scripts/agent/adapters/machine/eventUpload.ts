@@ -4,7 +4,7 @@ import { randomBytes } from "node:crypto";
 import { uptime } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
 
-import { buildEventObjectKey } from "../../../../components/contract/stored/events.ts";
+import { buildEventUploadKey } from "../../../../components/contract/stored/events.ts";
 import type { Machine } from "./desiredState.ts";
 import { drainEvents } from "./eventSpool.ts";
 import { readFileIfExists, writeFileDurably } from "../os/files.ts";
@@ -38,8 +38,9 @@ export function uploadSpooledEvents({ bucket, member }: Machine): Promise<void> 
         1000 * uptime(),
       );
       if (paid === undefined) throw new Error("too many events");
-      const key = buildEventObjectKey(member, Date.now(), randomBytes(4).toString("hex"));
-      await bucket.put(key, JSON.stringify(capEventsPerUpload(events)), { ifNoneMatch: "*" });
+      const kept = capEventsPerUpload(events);
+      const key = buildEventUploadKey(member, kept, Date.now(), randomBytes(4).toString("hex"));
+      await bucket.put(key, JSON.stringify(kept), { ifNoneMatch: "*" });
       await writeFileDurably(paths.eventsPaid, String(paid));
     });
   eventUploadQueue = eventUploadQueue.then(upload).catch((error: unknown) => {

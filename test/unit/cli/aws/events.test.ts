@@ -66,7 +66,11 @@ test("a member writes a limited number of objects, and counts the events that do
 });
 
 test("--until ends the period, also inside an object", async () => {
-  for (const times of [[1000, 2000], [3000, 4000], [5000]]) {
+  for (const times of [
+    [1000, 2000],
+    [2500, 4000],
+    [3000, 5000],
+  ]) {
     const events = times.map((at) => ({ at, kind: "state", text: "x" }));
     s3.objects.set(
       buildEventObjectKey("m1", Math.max(...times), "a"),
@@ -75,7 +79,31 @@ test("--until ends the period, also inside an object", async () => {
   }
   s3.objects.set(buildEventObjectKey("m1", 6000, "a"), Buffer.from("not read"));
   const { events, problems } = await readClusterEvents(s3.client, "bucket", 2000, 3000);
-  assert.deepEqual([events.map(({ at }) => at), problems], [[2000, 3000], []]);
+  assert.deepEqual([events.map(({ at }) => at), problems], [[2000, 2500, 3000], []]);
+});
+
+test("--until finds events that were stored late, and reads no other later object", async (t) => {
+  const hour = 3_600_000;
+  t.mock.timers.enable({ apis: ["Date"], now: 10 * hour });
+  const uploadAfterAnHour = async (text: string, at?: number) => {
+    t.mock.timers.tick(hour);
+    agent.recordEvent("state", text, at);
+    await flush();
+  };
+  s3.refuse = () => true;
+  for (const text of ["first refused", "second refused"]) await uploadAfterAnHour(text);
+  s3.refuse = () => false;
+  await flush();
+  for (const text of ["later", "later", "later"]) await uploadAfterAnHour(text);
+  await uploadAfterAnHour("noticed late", 11.5 * hour);
+  for (const [key, body] of s3.objects)
+    if (!/refused|noticed/.test(body.toString())) s3.objects.set(key, Buffer.from("not read"));
+  const read = async (since: number, until: number) => {
+    const { events, problems } = await readClusterEvents(s3.client, "bucket", since, until);
+    return [...events.map(({ text }) => text), ...problems];
+  };
+  assert.deepEqual(await read(0, 12 * hour), ["first refused", "noticed late", "second refused"]);
+  assert.deepEqual(await read(11.5 * hour, 11.5 * hour), ["noticed late"]);
 });
 
 test("what a member has written is shown safely, or named as unreadable", async () => {
