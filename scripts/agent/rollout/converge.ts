@@ -15,7 +15,6 @@ import {
   checkEtcdBinary,
 } from "../adapters/machine/artifacts.ts";
 import {
-  approveDesiredState,
   loadDesiredState,
   type DesiredState,
   type Machine,
@@ -38,6 +37,7 @@ import {
   type MemberChange,
   type MemberUpdateDecision,
 } from "../decisions/rollout/rollingUpdate.ts";
+import { approveStateIfNew } from "./approveChange.ts";
 import { requireSuccessor } from "./bootObjects.ts";
 import { refuseBadCaRotation, checkDroppedCaUnused } from "./caRotation.ts";
 import { withUpdateLock, type UpdateBlocked } from "./updateLock.ts";
@@ -329,14 +329,10 @@ async function activateUpdate(
     return { kind: "leaves", because: change.machine };
   }
   if (change.restart) {
+    recordEvent("change", `restarts etcd ${change.version.to} with the changed settings`);
     await restartWithNewSettings(config, running);
   }
   await withFailpoints("converge:applied", () => writeFileDurably(paths.applied, `${sha256}\n`));
-  const parts = [
-    change.certificates ? ", with new certificates" : "",
-    change.restart ? `, and restarted etcd ${change.version.to}` : "",
-  ];
-  recordEvent("change", `applied the desired state ${sha256.slice(0, 12)}${parts.join("")}`);
   return { kind: "done", changed: true };
 }
 
@@ -358,12 +354,6 @@ async function runOrRefuse(message: string, action: () => Promise<void>): Promis
     await action();
   } catch (error) {
     throw new NonRetryableError(`${message}: ${describeError(error)}`);
-  }
-}
-
-async function approveStateIfNew(machine: Machine, desired: DesiredState): Promise<void> {
-  if ((await readFileIfExists(paths.approved))?.trim() !== desired.sha256) {
-    await approveDesiredState(machine, desired);
   }
 }
 

@@ -14,6 +14,7 @@ import {
   loadMachineIdentity,
   type Machine,
 } from "../adapters/machine/desiredState.ts";
+import { recordEvent } from "../adapters/machine/eventSpool.ts";
 import { withFailpoints } from "../adapters/os/failpoint.ts";
 import { withLock } from "../adapters/os/lock.ts";
 import { createDedupingLogger, describeError } from "../adapters/os/log.ts";
@@ -183,9 +184,12 @@ async function runResizeStep(
   };
   switch (next.kind) {
     case "enter":
-      return withFailpoints("resize:enter", () =>
-        put(withMemberEntered(facts.record, next.member)),
+      await withFailpoints("resize:enter", () => put(withMemberEntered(facts.record, next.member)));
+      recordEvent(
+        "change",
+        `added ${next.member.name} to the cluster, with ${next.member.volumeId}`,
       );
+      return;
     case "leave":
       return withFailpoints("resize:leave", () => put(withMemberLeaving(facts.record, next.name)));
     case "drop":
@@ -221,6 +225,9 @@ async function runResizeStep(
       if ("needs" in outcome) {
         throw new Error(`waiting for ${outcome.needs}`);
       }
+      const volume = facts.record.roster.find(({ name }) => name === next.name)?.volumeId;
+      const withVolume = volume === undefined ? "" : `, with ${volume}`;
+      recordEvent("change", `removed ${next.name ?? next.id} from the cluster${withVolume}`);
       return;
     }
     case "done":
