@@ -12,6 +12,7 @@ import { frozenEtcdProbePolicy } from "../decisions/member/frozenEtcd.ts";
 import { NoSpaceClearer } from "../upkeep/noSpace.ts";
 import { accessCheckIntervalMs, tickAccessCheck, tickAdmission } from "./accessTasks.ts";
 import { createFrozenEtcdTick } from "./frozenWatch.ts";
+import { connectLeaderSources, createLeaderTick } from "./leaderWatch.ts";
 import { createMemoryTick } from "./memoryWatch.ts";
 import { InstanceNoticeHandler } from "./notices.ts";
 import { createOsUpdateTick } from "./rebootWatch.ts";
@@ -37,6 +38,7 @@ export function listBackgroundTasks(
     name: machine.member,
     address: (await loadCachedApprovedState(machine)).config.address,
   }));
+  const leaderSources = connectLeaderSources(readSelf);
   // Columns: name, condition, first delay (ms), interval (ms), tick.
   return [
     ["watch the volume", "booted", 0, 5000, () => probeVolumeOnce(machine)],
@@ -52,6 +54,7 @@ export function listBackgroundTasks(
     ["preload the database", "etcdStarted", 0, 1000, createPreloadTick(readSelf), "logOnce"],
     ["watch the memory", "etcdStarted", 0, 3000, createMemoryTick(machine, service), "logOnce"],
     ["record crashes", "etcdStarted", 0, 3000, createCrashTick(machine, service), "logOnce"],
+    ["record elections", "etcdStarted", 0, 1000, createLeaderTick(leaderSources), "logOnce"],
     ["revoke clients", "etcdStarted", 10_000, 60_000, () => applyRevokedClients(machine)],
     [
       "check the clients' access",

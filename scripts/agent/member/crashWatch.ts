@@ -38,7 +38,7 @@ export function createCrashTick(machine: Machine, service: EtcdServiceWatch): ()
 }
 
 async function recordNewCrashes(machine: Machine): Promise<void> {
-  for (const { id, end } of await listCrashedRuns((await readCrashHistory()).lastRun)) {
+  for (const { id, end, at } of await listCrashedRuns((await readCrashHistory()).lastRun)) {
     const output = await readRunOutput(id);
     if (hasEndedByRemoval(output)) {
       await writeCrashHistory({ ...noCrashes, lastRun: id });
@@ -49,7 +49,7 @@ async function recordNewCrashes(machine: Machine): Promise<void> {
       await noteVanishedKeys(machine, fatal.vanishedRevision);
     const crash = { cause: fatal?.text ?? end, isApplying: fatal?.isApplying === true };
     const { history, event } = addCrash(await readCrashHistory(), crash);
-    if (event !== undefined) recordEvent("crash", event);
+    if (event !== undefined) recordEvent("crash", event, at);
     await writeCrashHistory({ ...history, lastRun: id });
   }
 }

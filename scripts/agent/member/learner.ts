@@ -5,6 +5,7 @@
 
 import type { MemberConfig } from "../../../components/contract/stored/memberConfig.ts";
 import { withEtcdClient, type ClientTls, type EtcdEndpoint } from "../adapters/etcd/client.ts";
+import { recordEvent } from "../adapters/machine/eventSpool.ts";
 import { describeError, logLine } from "../adapters/os/log.ts";
 import { findMemberByPeerUrl, buildPeerUrl, type MemberListEntry } from "../cluster/memberList.ts";
 import type { RosterMember } from "../cluster/record.ts";
@@ -53,7 +54,10 @@ export async function reAddAsLearner(
       await endpoint.remove(old.id);
     }
     await removeStaleLearners(endpoint, roster);
-    logLine(`joined as learner ${await endpoint.addLearner(url)}`);
+    const id = await endpoint.addLearner(url);
+    logLine(`joined as learner ${id}`);
+    const replaced = old === undefined ? "" : `, in place of ${old.id}`;
+    recordEvent("volume", `has no data, and joins as a learner with the new id ${id}${replaced}`);
     return endpoint.members();
   });
 }

@@ -176,7 +176,7 @@ class MemberAgent {
       desired,
       facts,
     });
-    await recordActionEvent(action, gathered);
+    await recordActionEvent(action);
     return this.#after(action, gathered);
   }
 

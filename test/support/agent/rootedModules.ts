@@ -25,6 +25,7 @@ export * from "../../../scripts/agent/adapters/volume/scratch.ts";
 export * from "../../../scripts/agent/archive/list.ts";
 export * from "../../../scripts/agent/backup/store.ts";
 export * from "../../../scripts/agent/commands/status.ts";
+export * from "../../../scripts/agent/member/leaderWatch.ts";
 export * from "../../../scripts/agent/member/learner.ts";
 export * from "../../../scripts/agent/consistency/keyCheck.ts";
 export * from "../../../scripts/agent/consistency/peers.ts";

@@ -21,9 +21,10 @@ export async function moveLeadership(
   leader: Pick<EtcdEndpoint, "moveLeader">,
   { from, to, because }: LeaderMove,
 ): Promise<string> {
+  const askedAt = Date.now();
   await leader.moveLeader(to.id);
   const text = `moved leadership from ${from} to ${to.name}, because ${because}`;
   logLine(text);
-  recordEvent("election", text);
+  recordEvent("election", text, askedAt);
   return text;
 }

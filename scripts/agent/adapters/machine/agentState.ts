@@ -84,7 +84,8 @@ export async function publishVolumeHang(
   const before = await readVolumeHang();
   if (before?.reason === hang?.reason) return;
   logLine(hang?.reason ?? "the volume answers again");
-  recordEvent("volume", hang?.reason ?? "the volume answers again");
+  const at = Date.now() - (before === undefined ? 1000 * (hang?.seconds ?? 0) : 0);
+  recordEvent("volume", hang?.reason ?? "the volume answers again", at);
   if (hang === undefined) return rm(paths.hang);
   const text = JSON.stringify({
     since: uptime() - hang.seconds,

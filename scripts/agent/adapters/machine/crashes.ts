@@ -16,6 +16,7 @@ const messageIds = {
 
 const unitMessageSchema = z.object({
   MESSAGE_ID: z.string(),
+  __REALTIME_TIMESTAMP: z.coerce.number(),
   INVOCATION_ID: z.string().catch(""),
   COMMAND: z.string().optional(),
   EXIT_CODE: z.string().optional(),
@@ -33,7 +34,7 @@ async function readJournal(...args: readonly string[]): Promise<string[]> {
 /** Lists the runs after `lastRun` that ended without our request, oldest first. */
 export async function listCrashedRuns(
   lastRun: string | undefined,
-): Promise<{ readonly id: string; readonly end: string }[]> {
+): Promise<{ readonly id: string; readonly end: string; readonly at: number }[]> {
   const matches = Object.values(messageIds).map((id) => `MESSAGE_ID=${id}`);
   const lines = await readJournal("--lines=90", "--output=json", "UNIT=etcd.service", ...matches);
   const messages = lines.map((line) => unitMessageSchema.parse(JSON.parse(line)));
@@ -44,7 +45,11 @@ export async function listCrashedRuns(
   return ids
     .slice(ids.lastIndexOf(lastRun ?? "") + 1)
     .filter((id) => !killed.includes(id))
-    .map((id) => ({ id, end: describeEnd(messages.filter((each) => each.INVOCATION_ID === id)) }));
+    .map((id) => {
+      const own = messages.filter((each) => each.INVOCATION_ID === id);
+      const at = Math.min(...own.map((each) => each.__REALTIME_TIMESTAMP)) / 1000;
+      return { id, end: describeEnd(own), at };
+    });
 }
 
 function describeEnd(messages: readonly UnitMessage[]): string {

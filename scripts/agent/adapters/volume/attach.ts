@@ -15,6 +15,7 @@ import {
 } from "../../cluster/volumeLoss.ts";
 import type { VolumeContents } from "../../cluster/volumeMarker.ts";
 import type { AwsClients } from "../aws/clients.ts";
+import { recordEventIfChanged } from "../machine/eventSpool.ts";
 import { readFileIfExists } from "../os/files.ts";
 import { describeError } from "../os/log.ts";
 import { paths } from "../os/paths.ts";
@@ -216,6 +217,8 @@ export class VolumeFinder {
       return this.#attach(trusted, search);
     }
     pendingVolumeState = undefined;
+    const finding = `finds ${lost} ${known === undefined ? "missing" : "unusable"}`;
+    await recordEventIfChanged("lostVolume", ["volume", finding], { by: lost });
     const [only, ...more] = tagged;
     if (more.length > 0) {
       const ids = tagged.map(({ VolumeId }) => VolumeId ?? "").join(", ");

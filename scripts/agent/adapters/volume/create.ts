@@ -5,6 +5,7 @@ import { createHash } from "node:crypto";
 import type { MemberConfig } from "../../../../components/contract/stored/memberConfig.ts";
 import { ownerTagKeys } from "../../../../components/contract/names/tags.ts";
 import type { AwsClients } from "../aws/clients.ts";
+import { recordEventIfChanged } from "../machine/eventSpool.ts";
 import { withFailpoints } from "../os/failpoint.ts";
 import { writeFileDurably } from "../os/files.ts";
 import { logLine } from "../os/log.ts";
@@ -55,6 +56,7 @@ export async function createReplacementVolume(
     throw new Error("EC2 created a volume, but returned no id");
   }
   logLine(`created ${volumeId}`);
+  await recordEventIfChanged("newVolume", ["volume", `${lost} is lost; created ${volumeId}`]);
   await withFailpoints("createVolume:note", () =>
     writeFileDurably(paths.volume, `${volumeId}\n`, { mode: 0o644 }),
   );

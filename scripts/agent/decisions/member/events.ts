@@ -3,17 +3,13 @@
 import type { PendingEvent } from "../../../../components/contract/stored/events.ts";
 import type { AgentAction } from "../facts.ts";
 
-/** The event to record for a completed action; undefined for routine actions. */
-export function actionToEvent(action: AgentAction, volumeId: string): PendingEvent | undefined {
+/** The event for a completed action; undefined if it is routine, or records its own. */
+export function actionToEvent(action: AgentAction): PendingEvent | undefined {
   switch (action.kind) {
-    case "createVolume":
-      return ["volume", `${volumeId} is lost; created another volume`];
     case "formFirst":
       return ["restore", `started generation ${action.record.generation}, which is empty`];
     case "restore":
       return ["restore", `restored the source of generation ${action.record.generation}`];
-    case "rejoin":
-      return ["volume", "has no data, and joins again as a learner"];
     case "setAside":
       return ["volume", `set its data of generation ${action.generation} aside`];
     case "stop":

@@ -9,7 +9,6 @@ const on = { record: record({ generation: 3, epoch: 7 }) };
 
 it.each<[AgentAction, PendingEvent | undefined]>([
   [{ kind: "idle" }, undefined],
-  [{ kind: "createVolume" }, ["volume", "vol-1 is lost; created another volume"]],
   [{ kind: "callRoll", ...on }, ["rollCall", "called the roll of epoch 8"]],
   [{ kind: "closeRoll", ...on, because: "" }, ["rollCall", "closed the roll call of epoch 7"]],
   [
@@ -18,5 +17,5 @@ it.each<[AgentAction, PendingEvent | undefined]>([
   ],
   [{ kind: "restore", ...on }, ["restore", "restored the source of generation 3"]],
 ])("an event names the epoch or generation that its action leads to: %#", (action, told) => {
-  expect(actionToEvent(action, "vol-1")).toEqual(told);
+  expect(actionToEvent(action)).toEqual(told);
 });
