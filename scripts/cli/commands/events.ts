@@ -1,16 +1,13 @@
 /** `events`: lists the cluster's events, such as elections, replacements and restores. */
 
+import { allMemberNames } from "../../../components/contract/names/storage.ts";
 import { errorMessage } from "../../../components/contract/util/errorMessage.ts";
 import { createS3Client } from "../aws/bucketClient.ts";
 import { readClusterEvents, type EventWithAuthor } from "../aws/events.ts";
+import { buildTimeline } from "../aws/eventTimeline.ts";
 import { openBucketWith } from "../aws/namedBucket.ts";
-import { readTerminations } from "../aws/terminations.ts";
-import {
-  type StackMember,
-  requireBackupBucket,
-  getClusterName,
-  readStackOutputs,
-} from "../stack/outputs.ts";
+import { readScalingEvents } from "../aws/scalingEvents.ts";
+import { requireBackupBucket, getClusterName, readStackOutputs } from "../stack/outputs.ts";
 import { exitCodes, printResult, printJson, printProgress } from "../terminal/output.ts";
 import { progressReporter } from "../terminal/progress.ts";
 import { formatTable } from "../terminal/table.ts";
@@ -39,42 +36,40 @@ function describeRevisions(revisions: readonly number[] = []): string {
 
 interface EventSources {
   readonly bucket: string;
-  /** The members whose Auto Scaling groups are asked. */
-  readonly members: readonly StackMember[];
   /** Null if only the bucket is known. */
   readonly cluster: string | null;
 }
 
 async function openEventSources(from: string | undefined): Promise<EventSources> {
-  if (from !== undefined)
-    return { bucket: await openBucketWith("events", from), members: [], cluster: null };
+  if (from !== undefined) return { bucket: await openBucketWith("events", from), cluster: null };
   const stack = await readStackOutputs();
   return {
     bucket: requireBackupBucket(stack),
-    members: stack.members,
     cluster: getClusterName(stack),
   };
 }
 
 export async function runEventsCommand(options: EventsCommandOptions): Promise<number> {
   const { since, until } = parseTimeRangeOptions(options);
-  const { bucket, members, cluster } = await openEventSources(options.from);
+  const { bucket, cluster } = await openEventSources(options.from);
   const failures = new Set<string>();
-  const askAutoScaling = async (member: StackMember): Promise<EventWithAuthor[]> =>
-    readTerminations(member, since, until).catch((error: unknown) => {
+  const askAutoScaling = async (member: string, name: string): Promise<EventWithAuthor[]> =>
+    readScalingEvents(member, `${name}-${member}`, since, until).catch((error: unknown) => {
       failures.add(`Auto Scaling did not say why machines ended: ${errorMessage(error)}`);
       return [];
     });
-  const [stored, ...ended] = await progressReporter.during("reading the bucket", async () =>
+  const [stored, ...scaled] = await progressReporter.during("reading the bucket", async () =>
     Promise.all([
       readClusterEvents(createS3Client(), bucket, since, until),
-      ...members.map(askAutoScaling),
+      ...(cluster === null
+        ? []
+        : allMemberNames.map(async (each) => askAutoScaling(each, cluster))),
     ]),
   );
-  const events = [...stored.events, ...ended.flat()].sort((a, b) => a.at - b.at);
+  const events = buildTimeline([...stored.events, ...scaled.flat()]);
   const found = { events, problems: [...stored.problems, ...failures] };
   const rows = found.events.map(({ at, by, kind, text, outcome, revisions }) => [
-    new Date(at).toISOString().replace(/\.\d+/, ""),
+    new Date(at).toISOString(),
     by,
     kind,
     outcome === undefined

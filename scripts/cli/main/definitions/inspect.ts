@@ -96,7 +96,7 @@ export function addInspectCommands(program: Command): void {
     readsBucketAlone: true,
     summary: "list the cluster's events",
     description:
-      "Lists elections, why an agent moved the leader, defragmentations, waits, why a machine ended, roll calls, restores, etcd's alarms, changes, and who ran which command, oldest first. It reads the bucket and Auto Scaling's history, so it needs neither SSH nor a running member. Events are kept for 90 days.",
+      "Lists who led, lost leaders, the machines and volumes that came and went, changed settings, defragmentations, waits, roll calls, restores, etcd's alarms, and who ran which command, oldest first. It reads the bucket and Auto Scaling's history, so it needs neither SSH nor a running member. Events are kept for 90 days.",
     examples: ["events", "events --since 7d --json"],
   })
     .addOption(createTimeOption("--since", "start of the period").default("24h"))

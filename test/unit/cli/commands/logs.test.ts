@@ -227,7 +227,7 @@ test("what a member has written is escaped and bounded, and hides no other uploa
   );
 });
 
-test("events has Auto Scaling's cause for a machine's end, and the rest if it is denied", async () => {
+test("events has Auto Scaling's machines, also a removed member's, and the rest if it is denied", async () => {
   const activity = (text: string, second: number) =>
     `<member><Description>${text}</Description><Cause>it was stopped.</Cause><StartTime>${time(second).replace("+00:00", "Z")}</StartTime></member>`;
   const activities = [
@@ -235,16 +235,25 @@ test("events has Auto Scaling's cause for a machine's end, and the rest if it is
     activity(`Terminating EC2 instance: ${old}`, 270),
     activity("Terminating EC2 instance: i-00000009", -10),
   ];
-  shell.results.set("DescribeScalingActivities", `<Activities>${activities.join("")}</Activities>`);
+  let isDenied = false;
+  // m5 was removed, and the other groups never existed.
+  shell.replies.set("DescribeScalingActivities", (_request, body) => {
+    if (isDenied) return denied;
+    if (!body.includes("-m5&IncludeDeletedGroups=true"))
+      return [400, "<ErrorResponse><Error><Code>ValidationError</Code></Error></ErrorResponse>"];
+    const result = `<DescribeScalingActivitiesResult><Activities>${activities.join("")}</Activities></DescribeScalingActivitiesResult>`;
+    return [200, `<Response>${result}</Response>`];
+  });
   const events = [{ at: ms(305), kind: "machine", text: "started" }];
   objects.set("events/m1/20260102T030505000Z-a.json", Buffer.from(JSON.stringify(events)));
   const readRows = async () => {
     const { code, lines, stderr } = await run(`events --since ${time(0)}`);
     return [code, lines.slice(1), stderr.includes("INCOMPLETE: Auto Scaling did not say")];
   };
-  const started = "2026-01-02T03:05:05Z  m1  machine  started";
-  const ended = `2026-01-02T03:04:30Z  m1  machine  Auto Scaling removes ${old}: it was stopped.`;
-  assert.deepEqual(await readRows(), [0, [ended, started], false]);
-  shell.results.set("DescribeScalingActivities", "denied");
+  const started = "2026-01-02T03:05:05.000Z  m1  machine  started";
+  const ended = `2026-01-02T03:04:30.000Z  m5  machine  Auto Scaling removes ${old}: it was stopped.`;
+  const launched = `2026-01-02T03:04:40.000Z  m5  machine  Auto Scaling launches ${current}`;
+  assert.deepEqual(await readRows(), [0, [ended, launched, started], false]);
+  isDenied = true;
   assert.deepEqual(await readRows(), [0, [started], true]);
 });
