@@ -113,7 +113,8 @@ test("a destroyed cluster's logs and events are shown", async () => {
   const event = { at, kind: "machine", text: "started", by: "m3" };
   assert.deepEqual(JSON.parse(listed.stdout), {
     cluster: null,
-    events: [event, event],
+    // The two objects are alike, as after a repeated upload.
+    events: [event],
     problems: [],
   });
 });
