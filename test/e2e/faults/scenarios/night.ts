@@ -8,7 +8,7 @@ import { z } from "zod";
 import { destroyMachinesAndVolumes, killMachines } from "../../../../lab/cli/fault/actions.ts";
 import { requireMachine, type LabMember } from "../../../../lab/cli/fault/members.ts";
 import { waitFor } from "../../../support/poll.ts";
-import { must } from "../../lab/support.ts";
+import { must, run } from "../../lab/support.ts";
 import { configFile, faultsStack, writeConfig, type Cluster } from "../harness/cluster.ts";
 import { launchSeconds, memberNow, on } from "../harness/machine.ts";
 import { scenario, type Outcome, type Stage } from "../harness/scenario.ts";
@@ -53,6 +53,40 @@ async function waitForRows(cluster: Cluster, since: number, rows: string[], seco
   return value;
 }
 
+/** `alarms` and `status` exit with 3 while any alarm is raised. */
+async function readLine({ environment: env }: Cluster, command: string, pattern: RegExp) {
+  const { stdout, stderr } = await run("etcd-cluster", [command], { env });
+  return pattern.exec(stdout)?.[0] ?? assert.fail(stdout + stderr);
+}
+
+const readLossAlarm = (cluster: Cluster) =>
+  readLine(cluster, "alarms", /(?<=^machine-or-volume-lost +)\w+/m);
+
+const readLastLoss = (cluster: Cluster) => readLine(cluster, "status", /^last loss: .*/m);
+
+async function waitForLossAlarm(cluster: Cluster, state: string, seconds: number): Promise<void> {
+  await waitFor(`the alarm's state ${state}`, seconds, async () => {
+    await sleep(3000);
+    assert.equal(await readLossAlarm(cluster), state);
+    return true;
+  });
+}
+
+/** Runs `action`, and fails if the alarm is raised meanwhile, or in the minutes that it needs. */
+async function assertNoLossDuring(cluster: Cluster, action: () => Promise<void>): Promise<void> {
+  const lastLoss = await readLastLoss(cluster);
+  let until = Infinity;
+  const states = new Set<string>();
+  const watch = async () => {
+    while (Date.now() < until) {
+      states.add(await readLossAlarm(cluster));
+      await sleep(15_000);
+    }
+  };
+  await Promise.all([watch(), action().finally(() => (until = Date.now() + 90_000))]);
+  assert.deepEqual([[...states], await readLastLoss(cluster)], [["OK"], lastLoss]);
+}
+
 async function readFirstElection(survivors: readonly LabMember[], since: number) {
   const elections: Night["election"][] = [];
   for (const member of survivors) {
@@ -79,6 +113,8 @@ async function loseTwoMachinesAndVolume(cluster: Cluster): Promise<Night> {
   const back = [`${name} machine its agent has started on .*`, `${name} state running`];
   await waitForRows(cluster, since, back, launchSeconds);
   const election = await readFirstElection(followers, since);
+  await waitForLossAlarm(cluster, "ALARM", 120);
+  assert.match(await readLastLoss(cluster), RegExp(`^last loss: ${name}'s machine, `));
   const successor = await memberNow(cluster, name);
   await destroyMachinesAndVolumes([successor], cluster.region);
   const [first, second] = [requireMachine(leader), requireMachine(successor)];
@@ -145,7 +181,7 @@ export function nightScenario(): void {
   scenario({
     name: "night",
     what: "the leader's machine dies, then its successor with the volume; a setting changes afterwards",
-    then: "the member rejoins on a third machine, and `events` alone has the timeline",
+    then: "the member rejoins on a third machine, an alarm tells of it, and `events` alone has the timeline",
     served: true,
     withinSeconds: 240,
     act: async ({ cluster }) => {
@@ -158,10 +194,16 @@ export function nightScenario(): void {
       assert.ok(night);
       try {
         await checkEventsOfNight(stage, night, outcome);
+        await waitForLossAlarm(cluster, "ALARM", 120);
+        const { name } = night;
+        assert.match(await readLastLoss(cluster), RegExp(`^last loss: ${name}'s volume, `));
         // This run adopts the new volume.
-        await runUp(cluster);
-        const rolledAt = Date.now();
-        await checkEventsOfRoll(cluster, rolledAt, await rollChangedSetting(cluster));
+        await Promise.all([runUp(cluster), waitForLossAlarm(cluster, "OK", 300)]);
+        await assertNoLossDuring(cluster, async () => {
+          const rolledAt = Date.now();
+          await checkEventsOfRoll(cluster, rolledAt, await rollChangedSetting(cluster));
+          await cluster.runCli("replace", name, "--confirm", cluster.name);
+        });
       } finally {
         context.diagnostic(await cluster.runCli("events"));
       }
