@@ -87,7 +87,7 @@ export const imageFilesByPath: Readonly<Record<string, string>> = {
   "etc/fstab": "# The root file system is the container's.\n",
   // Cap the journal's size: by default journald takes a tenth of the host's disk.
   "etc/systemd/journald.conf.d/lab.conf":
-    "[Journal]\nStorage=persistent\nSystemMaxUse=32M\nRuntimeMaxUse=8M\nRateLimitIntervalSec=0\n",
+    "[Journal]\nStorage=persistent\nSystemMaxUse=32M\nRuntimeMaxUse=8M\n",
   // Like Debian's EC2 images, use cdn-aws.deb.debian.org over HTTPS, through a mirror list.
   "etc/apt/sources.list.d/debian.sources": [
     ...renderAptSource("debian", [
