@@ -11,7 +11,8 @@ export const systemdUnitsByAlias: ReadonlyMap<string, string> = new Map([
   ["agent", "agent-boot.service"],
   ["upkeep", "etcd-upkeep.service"],
   ["volume", "var-lib-etcd.mount"],
-  ["boot", "cloud-final.service"],
+  // One process runs all of cloud-init's stages, so the stages' own units have no output.
+  ["boot", "cloud-init-main.service"],
   ["script", "boot-script.service"],
 ]);
 
@@ -22,6 +23,9 @@ export const allLogUnits: readonly string[] = [...systemdUnitsByAlias.keys(), "k
 
 /** The unit of the line that says how many lines an upload leaves out. */
 export const noteUnit = "note";
+
+/** The unit of the line that lists the units which that note concerns. Without one, it is all. */
+export const notedUnitsUnit = "noted";
 
 /** The most that an upload holds before compression. */
 export const maxLogUploadBytes = 2 * 2 ** 20;

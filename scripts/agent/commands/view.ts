@@ -12,10 +12,13 @@ import {
 import { findAgentCommand } from "../../../components/contract/api/agentApi.ts";
 import { paths } from "../adapters/os/paths.ts";
 
-/** The cluster's own units. The rest of the journal has admins' command lines, with values. */
+/**
+ * The cluster's own units. The rest of the journal has admins' command lines, with values. Commands
+ * up to release 0.5.0 ask for cloud-final.
+ */
 const unitFlagPattern =
-  /^--unit=((etcd|agent-boot|etcd-upkeep|cloud-final|boot-script)\.service|var-lib-etcd\.mount)$/;
-const rangeFlagPattern = /^--(follow|lines=(\d+|all)|(since|until)=[\w@:.+ -]+)$/;
+  /^--unit=((etcd|agent-boot|etcd-upkeep|cloud-init-main|cloud-final|boot-script)\.service|var-lib-etcd\.mount)$/;
+const rangeFlagPattern = /^--(all|follow|lines=(\d+|all)|(since|until)=[\w@:.+ -]+)$/;
 
 /** The arguments to run for the command that a viewer has sent; undefined if it is not allowed. */
 export function resolveViewerCommand(command: string): string[] | undefined {

@@ -134,7 +134,7 @@ while time.time() < end:
     String.raw`^-- No logs are stored from \S+ to \S+ --\n-- Machine ${nextId} --`,
   ];
   assert.match(logs, new RegExp(story.join("[^]*"), "m"));
-  assert.match(logs, /^-- \S+ to \S+: \d+ lines were left out/m);
+  assert.match(logs, /^-- \S+ to \S+: too many lines, so some were left out: \d+ of etcd --/m);
   const largest = Math.max(...(await readUploads("m3")).map(({ bytes }) => bytes.length));
   t.diagnostic(`the largest upload has ${largest} bytes`);
   assert.ok(largest > 1_000_000 && largest <= maxLogUploadBytes);
