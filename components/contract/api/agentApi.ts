@@ -273,6 +273,8 @@ export const agentCommands = {
   // The limit is the longest that apt may keep the other members waiting for the update lock.
   "os-update": { timeoutSeconds: 900 },
   look: { timeoutSeconds: 60 },
+  // A shutdown waits this long for an S3 that does not answer.
+  "upload-logs": { timeoutSeconds: 6 },
   // One run may take a backup, defragment, and drill the backup and the log.
   upkeep: { timeoutSeconds: 3500, dataPasses: 30 },
 } as const satisfies Record<string, AgentCommandSpec>;

@@ -256,6 +256,13 @@ export const commandHandlers: Readonly<Record<AgentCommandName, CommandHandler>>
     const { loadMachineIdentity } = await import("../adapters/machine/desiredState.ts");
     return { due: await loadMachineIdentity().then(checkUpkeepDue) };
   }),
+  "upload-logs": defineHandler("upload-logs", async () => {
+    const { uploadNewLines } = await import("../adapters/machine/logUpload.ts");
+    const { loadMachineIdentity } = await import("../adapters/machine/desiredState.ts");
+    // The journal is read twice, and the last third of the time is for S3.
+    const readTimeoutMs = (1000 * agentCommands["upload-logs"].timeoutSeconds) / 3;
+    return uploadNewLines(await loadMachineIdentity(), readTimeoutMs);
+  }),
   upkeep: defineHandler("upkeep", async () => {
     const { runUpkeep } = await import("../upkeep/tasks.ts");
     return runUpkeep();

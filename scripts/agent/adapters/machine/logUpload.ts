@@ -10,7 +10,7 @@ import { promisify } from "node:util";
 import { gzip } from "node:zlib";
 
 import * as logs from "../../../../components/contract/stored/memberLogs.ts";
-import { journalFields, LogSelector, type JournalEntry } from "../../cluster/logSelection.ts";
+import { journalEntrySchema, journalFields, LogSelector } from "../../cluster/logSelection.ts";
 import { readInstanceId } from "../aws/imds.ts";
 import { createDedupingLogger } from "../os/log.ts";
 import { paths } from "../os/paths.ts";
@@ -25,7 +25,7 @@ type LogUpload = Readonly<{ name: logs.LogObjectName; body: Buffer }>;
 let storedUntil: number | undefined;
 /** A failed upload is sent again as it is, so that an outage causes no ever longer reads. */
 let unsent: LogUpload | undefined;
-let lastUpload: Promise<void> | undefined;
+let lastUpload: Promise<unknown> | undefined;
 
 /** Adds the journal's entries, newest first. Returns false if the time was up before the oldest. */
 async function readJournal(into: LogSelector, args: string[], timeout: number): Promise<boolean> {
@@ -37,7 +37,7 @@ async function readJournal(into: LogSelector, args: string[], timeout: number): 
   });
   createInterface({ input: child.stdout }).on("line", (json) => {
     try {
-      into.add(JSON.parse(json) as JournalEntry);
+      into.add(journalEntrySchema.parse(JSON.parse(json)));
     } catch {
       // A killed journalctl leaves half a line, which the error would quote.
     }
@@ -90,10 +90,18 @@ export async function tickLogUpload(machine: Machine): Promise<void> {
   unsent = undefined;
 }
 
+/** Uploads at once all that is not stored yet. */
+export async function uploadNewLines(
+  machine: Machine,
+  readTimeoutMs: number,
+): Promise<logs.LogObjectName> {
+  const upload = await collectNewLines(readTimeoutMs);
+  await sendUpload(machine, upload);
+  return upload.name;
+}
+
 /** Makes the last upload of a machine that is about to terminate, once and within a time limit. */
 export async function flushLogs(machine: Machine): Promise<void> {
-  lastUpload ??= collectNewLines(flushTimeoutMs / 4)
-    .then(async (upload) => sendUpload(machine, upload))
-    .catch(createDedupingLogger());
+  lastUpload ??= uploadNewLines(machine, flushTimeoutMs / 4).catch(createDedupingLogger());
   await Promise.race([lastUpload, sleep(flushTimeoutMs, undefined, { ref: false })]);
 }
