@@ -10,6 +10,7 @@ import { loadCachedWantedAccess } from "../adapters/machine/wantedState.ts";
 import { withLock } from "../adapters/os/lock.ts";
 import { logLine } from "../adapters/os/log.ts";
 import { paths } from "../adapters/os/paths.ts";
+import { queryEtcdServiceState } from "../adapters/os/systemd.ts";
 import {
   fetchGatewayLogins,
   formatAuthAction,
@@ -32,6 +33,9 @@ export async function tickAccessCheck(
 ): Promise<void> {
   try {
     if (!areClientsBlocked()) await checkAccess(machine);
+  } catch (error) {
+    // An etcd that is down or starting cannot answer, and has no clients either.
+    if (["active", "unknown"].includes(await queryEtcdServiceState())) throw error;
   } finally {
     // Members check at the same moments, or a client that moves to another would be cut off again.
     const pauseMs = accessCheckIntervalMs - (Date.now() % accessCheckIntervalMs);
