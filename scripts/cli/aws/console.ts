@@ -24,6 +24,20 @@ export function parseBootProgress(console: string): string | undefined {
     : sanitizeToOneLine(last);
 }
 
+/** The boot's messages among an instance's latest console output, which EC2 keeps. */
+export async function readBootMessages(instanceId: string): Promise<string[]> {
+  const lines = (await readConsoleOutput(instanceId)).match(/== boot: .*/g) ?? [];
+  return lines.map(sanitizeToOneLine);
+}
+
+async function readConsoleOutput(InstanceId: string): Promise<string> {
+  const { Output = "" } = await new EC2Client(getAwsClientConfig("quick")).send(
+    new GetConsoleOutputCommand({ InstanceId, Latest: true }),
+    { abortSignal: AbortSignal.timeout(5000) },
+  );
+  return Buffer.from(Output, "base64").toString();
+}
+
 /** Fields that the operator's credentials may not read are left undefined. */
 export async function readInstanceBootStatus(instanceId: string): Promise<InstanceBootStatus> {
   const client = new EC2Client(getAwsClientConfig("quick"));
@@ -32,14 +46,12 @@ export async function readInstanceBootStatus(instanceId: string): Promise<Instan
     client
       .send(new DescribeInstancesCommand({ InstanceIds: [instanceId] }), limit)
       .catch(() => undefined),
-    client
-      .send(new GetConsoleOutputCommand({ InstanceId: instanceId, Latest: true }), limit)
-      .catch(() => undefined),
+    readConsoleOutput(instanceId).catch(() => ""),
   ]);
   const instance = described?.Reservations?.[0]?.Instances?.[0];
   return {
     state: instance?.State?.Name,
     launchedAt: instance?.LaunchTime,
-    boot: parseBootProgress(Buffer.from(output?.Output ?? "", "base64").toString()),
+    boot: parseBootProgress(output),
   };
 }

@@ -1,18 +1,24 @@
-/** `logs`: shows a member's systemd journal, after the stored logs that are older. */
+/** `logs`: shows a member's systemd journal, with the stored lines that it lacks. */
 
-import { createReadStream } from "node:fs";
+import { createReadStream, createWriteStream } from "node:fs";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
+import { pipeline } from "node:stream/promises";
 import { setFlagsFromString } from "node:v8";
-import { encodeRemoteCommand, journalArgv } from "../../../components/contract/api/agentWire.ts";
 import { allMemberNames } from "../../../components/contract/names/storage.ts";
 import * as logs from "../../../components/contract/stored/memberLogs.ts";
 import { errorMessage } from "../../../components/contract/util/errorMessage.ts";
 import { UsageError } from "../terminal/errors.ts";
 import { resolveMemberOrLeader } from "../status/leader.ts";
 import { queryGroupInstance } from "../status/members.ts";
-import { formatStoredLogs, type LogQuery } from "../terminal/logTimeline.ts";
-import { exitCodes, printProgress, streamResult } from "../terminal/output.ts";
+import { mergeStoredLines, parseLineTime } from "../terminal/journalMerge.ts";
+import {
+  formatStoredLogs,
+  readStoredLines,
+  type LogObject,
+  type LogQuery,
+} from "../terminal/logTimeline.ts";
+import { exitCodes, printProgress, printResult, streamResult } from "../terminal/output.ts";
 import { progressReporter } from "../terminal/progress.ts";
 import { formatTimeAgo } from "../terminal/table.ts";
 import {
@@ -23,7 +29,8 @@ import {
   resolveTimeAt,
 } from "../terminal/time.ts";
 import { escapeControlCharacters } from "../terminal/untrustedText.ts";
-import { SshSession } from "../remote/sshSession.ts";
+import { runJournalctl } from "../remote/journal.ts";
+import { sshFailureExitCode, SshSession } from "../remote/sshSession.ts";
 import { hasSshAccess, readStackOutputs, requireMember } from "../stack/outputs.ts";
 
 /** Parses short or full unit names into aliases; the default is all but the kernel. */
@@ -72,21 +79,78 @@ export function buildJournalTimeFlags(
   ];
 }
 
-/** Counts the entries in journalctl's output, and finds the first. Creates a missing file. */
+/** Reads a file of journalctl's output, made safe for a terminal. Creates a missing file. */
+async function* readJournalLines(file: string): AsyncGenerator<string> {
+  const text = createReadStream(file, { flags: "a+", encoding: "utf8" });
+  yield* createInterface({ input: text.map(escapeControlCharacters) });
+}
+
+/** Counts the entries in journalctl's output, and finds the first. */
 async function surveyJournal(file: string): Promise<{ count: number; firstAt: number }> {
   let [count, firstAt] = [0, Infinity];
-  for await (const line of createInterface({ input: createReadStream(file, { flags: "a+" }) }))
-    if (/^\d{4}-/.test(line) && count++ === 0) firstAt = Date.parse(line.split(" ", 1).join()) || 0;
+  for await (const line of readJournalLines(file)) {
+    const at = parseLineTime(line);
+    if (at !== undefined && count++ === 0) firstAt = at;
+  }
   return { count, firstAt };
+}
+
+/** Yields journalctl's output without its first entries, in parts that are worth a write. */
+async function* skipJournalEntries(file: string, count: number): AsyncGenerator<string> {
+  let [seen, part] = [0, ""];
+  for await (const line of readJournalLines(file)) {
+    if (parseLineTime(line) !== undefined) seen += 1;
+    if (count <= 0 || seen > count) part += `${line}\n`;
+    if (part.length < 2 ** 16) continue;
+    yield part;
+    part = "";
+  }
+  yield part;
+}
+
+async function listStoredLogs(
+  bucket: string,
+  member: string,
+  query: LogQuery,
+): Promise<LogObject[]> {
+  // By default, V8 lets the garbage of a day of large uploads grow to over 400 MiB.
+  setFlagsFromString("--optimize-for-size");
+  return (await import("../aws/storedLogs.ts")).listLogObjects(bucket, member, query);
+}
+
+/** Copies the journal with the stored lines that it has lost, as in a reset. Returns the copy. */
+async function completeJournal(
+  file: string,
+  bucket: string,
+  member: string,
+  query: LogQuery,
+): Promise<string> {
+  const copy = `${file}-complete`;
+  await progressReporter.during("reading the bucket", async () => {
+    const uploads = readStoredLines(await listStoredLogs(bucket, member, query), query);
+    await pipeline(mergeStoredLines(readJournalLines(file), uploads), createWriteStream(copy));
+  });
+  return copy;
+}
+
+/** Until its agent runs, a machine has neither sshd nor uploads, but EC2 has its console. */
+async function printUnfinishedBoot(instanceId: string): Promise<boolean> {
+  const { parseBootProgress, readBootMessages } = await import("../aws/console.ts");
+  try {
+    const messages = (await readBootMessages(instanceId)).join("\n");
+    if (parseBootProgress(messages) === undefined) return false;
+    printResult(`-- Console of machine ${instanceId} --\n${messages}`);
+    return true;
+  } catch (error) {
+    printProgress(`the console of ${instanceId} is left out: ${errorMessage(error)}`);
+    return false;
+  }
 }
 
 /** Prints the stored logs. Returns whether the bucket has any for the period. */
 async function printStoredLogs(bucket: string, member: string, query: LogQuery): Promise<boolean> {
-  // By default, V8 lets the garbage of a day of large uploads grow to over 400 MiB.
-  setFlagsFromString("--optimize-for-size");
   const objects = await progressReporter.during("reading the bucket", async () => {
-    const { listLogObjects } = await import("../aws/storedLogs.ts");
-    const listed = await listLogObjects(bucket, member, query);
+    const listed = await listStoredLogs(bucket, member, query);
     await streamResult(formatStoredLogs(listed, query));
     return listed;
   });
@@ -150,25 +214,47 @@ export async function runLogsCommand(member: string, values: LogsCommandOptions)
   const name = await resolveMemberOrLeader(session, stack, member);
   if (name !== typed) printProgress(`${name} is the leader`);
   const flags = [`--lines=${values.lines}`, ...buildJournalUnitFlags(units), ...period];
-  const argv = [...journalArgv, ...flags, ...(values.follow ? ["--follow"] : [])];
-  const command = encodeRemoteCommand(argv, { root: true });
-  if (bucket === undefined) return session.interactive(name, command, "printable");
+  const readJournal = async (output: "printable" | { file: string }): Promise<number> => {
+    const follow = values.follow ? ["--follow"] : [];
+    const code = await runJournalctl(session, name, [...flags, ...follow], output);
+    const isExplained =
+      session.hasLoggedIn(name) || session.refusals.findReason(name) !== undefined;
+    if (code === sshFailureExitCode && !isExplained)
+      printProgress(
+        `SSH does not reach ${name}, whose machine may be booting or gone: see \`etcd-cluster status\``,
+      );
+    return code;
+  };
+  if (bucket === undefined) return readJournal("printable");
 
   // The journal waits in a file, because its first line and its length decide what precedes it.
   const file = join(session.folder, "journal");
-  const readJournal = async (): Promise<number> => session.interactive(name, command, { file });
-  const code = await progressReporter.during(`reading ${name}'s journal`, readJournal);
-  const { count, firstAt } = await surveyJournal(file);
-  if (code !== 0 && count === 0 && (await printStored(name))) return exitCodes.ok;
-  if (code === 0 && count < maxLines) {
-    const { instanceId } = await queryGroupInstance(requireMember(stack, name).groupName);
-    const live = { machine: instanceId ?? "that runs now", hasLines: count > 0 };
+  const code = await progressReporter.during(`reading ${name}'s journal`, async () =>
+    readJournal({ file }),
+  );
+  const queryInstanceId = async (): Promise<string | undefined> =>
+    (await queryGroupInstance(requireMember(stack, name).groupName)).instanceId;
+  const { count: ownCount, firstAt } = await surveyJournal(file);
+  if (code !== 0 && ownCount === 0) {
+    const hasStored = await printStored(name);
+    const instanceId = units.includes("boot") ? await queryInstanceId() : undefined;
+    const hasConsole = instanceId !== undefined && (await printUnfinishedBoot(instanceId));
+    return hasStored || hasConsole ? exitCodes.ok : code;
+  }
+  const span = { ...query, since: Math.max(query.since, firstAt) };
+  // False if the bucket cannot be read.
+  const completed =
+    ownCount === 0 ? file : await completeJournal(file, bucket, name, span).catch(noteLeftOutLogs);
+  const shown = completed === false ? file : completed;
+  const { count } = await surveyJournal(shown);
+  if (code === 0 && completed !== false && count < maxLines) {
+    const live = { machine: (await queryInstanceId()) ?? "that runs now", hasLines: count > 0 };
     const older = { until: Math.min(until, firstAt), maxLines: maxLines - count, live };
     // Without entries, the file says only that there are none.
     if ((await printStored(name, older)) && count === 0) return code;
   }
-  await streamResult(createReadStream(file, "utf8").map(escapeControlCharacters));
+  await streamResult(skipJournalEntries(shown, count - maxLines));
   if (count >= maxLines && values.since !== undefined)
-    printProgress(`these are the last ${count} lines; --lines all includes earlier machines`);
+    printProgress(`these are the last ${maxLines} lines; --lines all includes earlier machines`);
   return code;
 }

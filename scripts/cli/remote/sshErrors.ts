@@ -33,6 +33,8 @@ export const listUnreadableKeyLines = (stderr: string): string[] => [
 const consequencePattern =
   /^kex_exchange_identification: |^Connection closed by UNKNOWN|: terminating, \d+ bad configuration/;
 
+export const isSshConsequence = (line: string): boolean => consequencePattern.test(line);
+
 /** Why ssh itself has failed; empty if it has not said. */
 export function findSshCause(stderr: string): string {
   const lines = splitLines(stderr);
@@ -40,7 +42,7 @@ export function findSshCause(stderr: string): string {
     lines.find((line) =>
       /^Host key verification failed|Permission denied|Too many authentication failures/.test(line),
     ) ??
-    lines.findLast((line) => !consequencePattern.test(line)) ??
+    lines.findLast((line) => !isSshConsequence(line)) ??
     lines[0];
   return [...new Set([...listUnreadableKeyLines(stderr), cause])].join("; ");
 }

@@ -4,6 +4,7 @@ import { Readable } from "node:stream";
 import { gunzipSync, gzipSync } from "node:zlib";
 import {
   maxLogUploadBytes,
+  notedUnitsUnit,
   noteUnit,
   type LogObjectName,
   type LogPeriod,
@@ -70,7 +71,9 @@ function formatUpload(
     const rows = escapeControlCharacters(text).matchAll(/^(\d+) (\w+) (.*)$/gm);
     for (const [, at, unit = "", rest = ""] of rows) {
       if (unit === noteUnit) found.note = formatNote(rest);
-      else if (Number(at) >= since && Number(at) < until && query.units.includes(unit))
+      else if (unit === notedUnitsUnit) {
+        if (!rest.split(" ").some((noted) => query.units.includes(noted))) found.note = "";
+      } else if (Number(at) >= since && Number(at) < until && query.units.includes(unit))
         found.lines.push(`${formatTime(Number(at))} ${rest}\n`);
     }
   } catch (error) {
@@ -91,6 +94,14 @@ async function* readSections(
   const downloads = Readable.from(sections).map(download, { concurrency: 16 });
   for await (const [section, body] of downloads as AsyncIterable<[LogSection, Uint8Array | Error]>)
     yield formatUpload(section, body, query);
+}
+
+/** Yields each upload's lines of a query, oldest first, without lines for gaps and machines. */
+export function readStoredLines(
+  objects: readonly LogObject[],
+  query: LogQuery,
+): AsyncGenerator<FormattedSection> {
+  return readSections(planSections(objects, query), query);
 }
 
 /** Yields the newest lines of a query, oldest first. `objects` are those that overlap its period. */

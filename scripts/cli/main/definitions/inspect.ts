@@ -147,7 +147,7 @@ export function addInspectCommands(program: Command): void {
     readsBucketAlone: true,
     summary: "show a member's logs, also those of its earlier machines",
     description:
-      "Shows a member's journal: etcd, the agent, its upkeep (backups and drills), the volume, the first boot. Older lines come from the bucket, which keeps them for 14 days; without SSH, or for a removed member, all lines do. `leader` stands for the current leader.",
+      "Shows a member's journal: etcd, the agent, its upkeep (backups and drills), the volume, the first boot. Lines that it lacks come from the bucket, which keeps them for 14 days; without SSH, or for a removed member, all lines do. `leader` stands for the current leader.",
     examples: ["logs m1", "logs leader --unit agent", "logs m2 --since 15m --follow"],
   })
     .option(
@@ -157,7 +157,7 @@ export function addInspectCommands(program: Command): void {
     )
     .option("-n, --lines <n>", 'the number of lines to show, or "all"', "300")
     .addOption(createTimeOption("--since", "start of the period"))
-    .addOption(createTimeOption("--until", "end of the period"))
+    .addOption(createTimeOption("--until", "end of the period").conflicts("follow"))
     .option("-f, --follow", "keep showing new lines; reads only the machine's journal", false)
     .addOption(createFromOption("any cluster's, even a destroyed one's").conflicts("follow"))
     .action(
