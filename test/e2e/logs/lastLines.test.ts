@@ -24,8 +24,7 @@ const readLogs = async (name: string, ...flags: string[]) =>
 
 /** Reads the bucket alone. */
 const readStored = async (name: string, ...flags: string[]) =>
-  readLogs(name, "--from", bucket, ...flags).catch(() => "");
-let bucket = "";
+  readLogs(name, "--from", cluster.bucket, ...flags).catch(() => "");
 
 const listNumbers = (text: string) =>
   [...text.matchAll(/: number (\d+)$/gm)].map(([, number]) => Number(number));
@@ -52,7 +51,6 @@ systemctl restart agent-boot.service || true`;
 before(async () => {
   cluster = await Cluster.up(stack);
   await faults.setApiFaultSeed(undefined);
-  bucket = (await runScript("m1", "sed -n s/^BUCKET=//p /etc/etcd-cluster/boot.env")).trim();
   for (const name of ["m1", "m3"]) await runScript(name, logNumbers);
   await runScript("m2", crashAgent);
 });
@@ -80,6 +78,7 @@ test("an agent that crashes as it starts still has its logs uploaded", async (t)
     return (await readStored("m2", "--unit", "agent")).match(/: the reason$/gm) ?? undefined;
   });
   t.diagnostic(`${value.length} crashes are in the bucket`);
+  await runScript("m2", "rm -r /run/systemd/system/agent-boot.service.d; systemctl daemon-reload");
 });
 
 test("a whole journal gets no line from the bucket, and one with a hole gets the lost ones", async (t) => {
@@ -121,4 +120,16 @@ test("after `fence`, no line is missing, and etcd's last ones are there", async 
   assert.deepEqual(listNumbers(await readLogs("m1")), countUpTo(count));
   assert.match(text, /"msg":"closed etcd server"[^]*: Stopped etcd\.service/);
   assert.match(text, /: Stopped agent-boot\.service/);
+});
+
+test("without S3, the last upload gives up after six seconds", async (t) => {
+  await faults.partitionFromS3("no-s3", [await memberNow(cluster, "m3")]);
+  const start = performance.now();
+  const journal = await runScript(
+    "m3",
+    "systemctl stop etcd-last-logs.service; journalctl --unit=etcd-last-logs --output=cat",
+  );
+  const seconds = (performance.now() - start) / 1000;
+  t.diagnostic(`${seconds.toFixed(1)} s\n${journal}`);
+  assert.match(journal, /^etcd-last-logs\.service: Deactivated successfully/m);
 });

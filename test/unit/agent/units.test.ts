@@ -157,6 +157,22 @@ describe("agent-boot.service", () => {
   });
 });
 
+describe("etcd-last-logs.service", () => {
+  const service = unit("etcd-last-logs.service");
+
+  it("starts with the agent, and stops after it and etcd, but before the network", () => {
+    expect(unit("agent-boot.service").get("Unit.Wants")?.[0]).toContain("etcd-last-logs.service");
+    expect(service.get("Unit.Before")?.[0]).toMatch(/^agent-boot\.service etcd\.service /);
+    expect(service.get("Unit.After")).toEqual(["network-online.target"]);
+  });
+
+  it("outlasts the command's own limit", () => {
+    expect(Number(service.get("Service.TimeoutStopSec")?.[0])).toBeGreaterThan(
+      agentCommands["upload-logs"].timeoutSeconds,
+    );
+  });
+});
+
 describe("etcd-upkeep", () => {
   const service = unit("etcd-upkeep.service");
 

@@ -49,6 +49,35 @@ test.each([
   expect(select(entries)).toBe("");
 });
 
+const trace = [etcd("goroutine 1 [running]:"), etcd("main.main()")];
+const listMessages = (entries: JournalEntry[]) => select(entries).match(/(?<=\]: ).*/g);
+
+test.each([
+  ['panic: unexpected entry {Term:2 Data:"x"}', {}, ""],
+  ['\tpanic: again {Data:"x"}', {}, ""],
+  ["panic: long", { _LINE_BREAK: "line-max" }, "…"],
+])("%j is stored before a stack trace, and a debug line's part is not", (text, more, mark) => {
+  const debug = [etcd('{"level":"debug","request":"', { _LINE_BREAK: "line-max" })];
+  const parts = [etcd("panic: secret", { _LINE_BREAK: "line-max" }), etcd('panic: secret"}')];
+  const first = text.startsWith("\t") ? ["panic: first [recovered]"] : [];
+  expect(
+    listMessages([
+      ...debug,
+      ...parts,
+      ...first.map((each) => etcd(each)),
+      etcd(text, more),
+      ...trace,
+    ]),
+  ).toEqual([...first, text + mark, "goroutine 1 [running]:", "main.main()"]);
+});
+
+test("a part that imitates a stack trace, or is apart from one, is no panic", () => {
+  const part = etcd('panic: secret"}');
+  const header = etcd("goroutine 1 [running]:", { _LINE_BREAK: "line-max" });
+  expect(select([part, header])).toBe("");
+  expect(select([part, etcd('{"level":"debug"}'), ...trace])).not.toContain("secret");
+});
+
 test("a flood hides neither the agent's lines, nor a crash, nor the newest lines", () => {
   const crash = [
     etcd('{"level":"panic","msg":"tocommit is out of range"}'),
@@ -63,15 +92,17 @@ test("a flood hides neither the agent's lines, nor a crash, nor the newest lines
     ...many(30_000, () => kernel("I/O")),
   ];
   const text = select(entries);
-  const [note, ...lines] = text.trimEnd().split("\n");
+  const [note, noted, ...lines] = text.trimEnd().split("\n");
   expect(lines.slice(0, 104).map((line) => line.split("]: ")[1])).toEqual(
     [agent("waiting"), ...crash.slice(0, 102), ...crash.slice(-1)].map(({ MESSAGE }) => MESSAGE),
   );
   expect(text).toContain('"n":8999,');
   expect(text).not.toContain('"n":0,');
-  expect(note).toBe(
-    `999 note ${entries.length - lines.length} lines were left out, as there were too many`,
-  );
+  const countKept = (unit: string) => lines.filter((line) => line.includes(` ${unit} host`)).length;
+  expect([note, noted]).toEqual([
+    `999 note too many lines, so some were left out: ${crash.length + 9000 - countKept("etcd")} of etcd, ${30_000 - countKept("kernel")} of kernel`,
+    "999 noted etcd kernel",
+  ]);
 });
 
 test("a flood of every kind fills the limit, and no more", () => {
@@ -83,7 +114,5 @@ test("a flood of every kind fills the limit, and no more", () => {
 });
 
 test("a read that was cut short is noted", () => {
-  expect(select([], false)).toBe(
-    "999 note 0 lines were left out, and older ones were not read in time\n",
-  );
+  expect(select([], false)).toBe("999 note the oldest lines were not read in time\n");
 });

@@ -23,6 +23,8 @@ const loop = ["sh", "-c", 'while "$@" 2>&1 | tail -n 1; do sleep 2; done', "sh"]
 test.each([
   [[agentBinaryPath, "status"]],
   [[...loop, agentBinaryPath, "status"]],
+  [[...journal, "--unit=cloud-init-main.service", "--all"]],
+  [[...journal, "--unit=cloud-final.service"]],
   [[...logs, ...buildJournalTimeFlags({ since: "2h", until: "1h" }), "--follow"]],
 ])("allowed: %j", (argv) => {
   expect(resolve(argv)?.slice(-argv.length)).toEqual(argv);

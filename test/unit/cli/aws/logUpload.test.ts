@@ -107,7 +107,7 @@ test("the last upload has the agent's lines although etcd's never end, and is ma
     listUploads()
       .map(({ text }) => text)
       .join("|"),
-    /^\d+ note .* not read in time\n5 agent {2}: why\n$/,
+    /^\d+ note the oldest lines were not read in time\n5 agent {2}: why\n$/,
   );
 });
 

@@ -1,10 +1,11 @@
 /** Tests `logs` and `events` with the real command, a scripted member and a bucket. */
 
 import assert from "node:assert/strict";
-import { writeFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { after, beforeEach, test } from "node:test";
 import { gzipSync } from "node:zlib";
 import { execa } from "execa";
+import { decodeRemoteArgv } from "../../../../components/contract/api/agentWire.ts";
 import {
   buildLogKey,
   maxLogUploadBytes,
@@ -39,8 +40,21 @@ function setJournal(...seconds: number[]) {
   shell.program("ssh", `: > "$ETCD_LOGGED_IN"; cat '${shell.file("journal")}'`);
 }
 
+const consequences = String.raw`kex_exchange_identification: Connection closed by remote host\r\nConnection closed by UNKNOWN port 65535\r\n`;
+const unreachable =
+  "Connection timed out\nSSH does not reach m1, whose machine may be booting or gone: see `etcd-cluster status`";
+
+const setConsole = (text: string) => {
+  const output = `<output>${Buffer.from(text).toString("base64")}</output>`;
+  // Unlike other services, EC2 answers outside the element that the stand-in puts around a result.
+  shell.results.set(
+    "GetConsoleOutput",
+    `</GetConsoleOutputResult>${output}<GetConsoleOutputResult>`,
+  );
+};
+
 const breakSsh = () => {
-  shell.program("ssh", "echo 'Connection timed out' >&2; exit 255");
+  shell.program("ssh", `printf 'Connection timed out\\r\\n${consequences}' >&2; exit 255`);
 };
 
 async function run(line: string) {
@@ -57,6 +71,7 @@ after(() => {
 
 beforeEach(() => {
   shell.reset();
+  setConsole("cloud-init[7]: == boot: the agent takes over (3 s)\r\n");
   store(old, 0, 60, [10, 11]);
   store(old, 60, 120, []);
   store(old, 120, 180, [130]);
@@ -76,9 +91,9 @@ test("an earlier machine's lines come first, each once, and silence is no gap", 
   assert.deepEqual((await run("logs m1 --lines all")).lines, lines);
 });
 
-test("--lines counts both sources, and the bucket is not asked if the journal has enough", async () => {
+test("--lines counts both sources, and older uploads are not read if the journal has enough", async () => {
   assert.deepEqual((await run("logs m1 -n 3")).lines, journal);
-  assert.deepEqual(shell.requests, []);
+  assert.equal(listDownloads().length, 1);
   assert.deepEqual((await run("logs m1 -n 6")).lines, [
     machine(old),
     ...oldLines.slice(1),
@@ -129,17 +144,77 @@ test("without SSH, the bucket's lines are shown with their age; without those to
     [0, [machine(old), ...oldLines, ...change, shown(310), shown(311)]],
   );
   assert.ok(lines.at(-1)?.startsWith(`-- No logs are stored from ${time(360)} to `));
-  assert.match(
-    stderr,
-    /^Connection timed out\nwithout m1's journal, these are the stored logs; they end \d+ h ago$/,
+  assert.equal(
+    stderr.replace(/\d+ h ago/, "long ago"),
+    `${unreachable}\nwithout m1's journal, these are the stored logs; they end long ago`,
   );
   assert.equal((await run("logs m1 --follow")).code, 255);
   objects.clear();
   assert.deepEqual(await run("logs m1"), {
     code: 255,
     lines: [""],
-    stderr: "Connection timed out\nthe bucket has no logs of m1 for this period",
+    stderr: `${unreachable}\nthe bucket has no logs of m1 for this period`,
   });
+});
+
+test("a machine whose boot is stuck before sshd shows its console, unless another unit is asked for", async () => {
+  breakSsh();
+  objects.clear();
+  const messages = ["== boot: member m1 of dev (0 s)", "== boot: config/m1/approved: 403 (1 s)"];
+  setConsole(`other\r\n${messages.map((each) => `[ 9.1] cloud-init[7]: ${each}\r\n`).join("")}`);
+  const { code, lines } = await run("logs m1 -u boot");
+  assert.deepEqual([code, lines], [0, [`-- Console of machine ${current} --`, ...messages]]);
+  assert.deepEqual((await run("logs m1 -u etcd")).lines, [""]);
+});
+
+test("lines that the journal has lost come from the bucket, each once, and count for --lines", async () => {
+  objects.clear();
+  store(current, 300, 360, [310, 311, 312, 350]);
+  store(current, 360, 420, [370, 400, 410]);
+  setJournal(310, 311, 400, 401);
+  const lines = [310, 311, 312, 350, 370, 400, 401, 410].map(shown);
+  assert.deepEqual(await run("logs m1"), { code: 0, lines, stderr: "" });
+  assert.deepEqual((await run("logs m1 -n 4")).lines, lines.slice(-4));
+});
+
+test("a note on left-out lines appears only with their units", async () => {
+  breakSsh();
+  objects.clear();
+  const text = `${ms(0)} note 7 of etcd\n${ms(0)} noted etcd\n${ms(11)} agent host line 11\n`;
+  store(old, 0, 60, [10, 11], gzipSync(text));
+  const read = async (unit: string) => (await run(`logs m1 -u ${unit} --until ${time(30)}`)).lines;
+  assert.deepEqual(await read("agent"), [machine(old), shown(11)]);
+  assert.deepEqual(await read("etcd"), [
+    machine(old),
+    `-- ${time(0)} to ${time(60)}: 7 of etcd --`,
+  ]);
+});
+
+test("after an older agent's refusal, a viewer asks as that allows, and hears what is missing", async () => {
+  const sent = shell.file("sent");
+  writeFileSync(sent, "");
+  shell.program(
+    "ssh",
+    `: > "$ETCD_LOGGED_IN"; for last; do :; done; echo "$last" >> '${sent}'
+[ $(wc -l < '${sent}') = 2 ] || exit 77; cat '${shell.file("journal")}'`,
+  );
+  const { code, lines, stderr } = await run("logs m1 -n 3 -u boot,etcd");
+  assert.deepEqual([code, lines], [0, journal]);
+  assert.match(stderr, /^asking again .* without the first boot's output/);
+  const commands = readFileSync(sent, "utf8").trim().split("\n");
+  assert.deepEqual(
+    commands.map((each) => decodeRemoteArgv(each).slice(6)),
+    [
+      ["--unit=cloud-init-main.service", "--unit=etcd.service", "--all"],
+      ["--unit=cloud-final.service", "--unit=etcd.service"],
+    ],
+  );
+});
+
+test("--follow with --until is refused", async () => {
+  const { code, stderr } = await run("logs m1 --follow --until 10m");
+  assert.equal(code, 2);
+  assert.match(stderr, /--until.* cannot be used with .*--follow/);
 });
 
 test("a removed member's stored logs are shown, and a member that never was is refused", async () => {
