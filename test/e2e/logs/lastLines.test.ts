@@ -15,6 +15,7 @@ const stack: TestStack = {
 };
 
 let cluster: Cluster;
+let bucket: string;
 
 const runScript = async (name: string, script: string) =>
   (await on(await memberNow(cluster, name), ["sh", "-ec", script])).stdout;
@@ -24,7 +25,7 @@ const readLogs = async (name: string, ...flags: string[]) =>
 
 /** Reads the bucket alone. */
 const readStored = async (name: string, ...flags: string[]) =>
-  readLogs(name, "--from", cluster.bucket, ...flags).catch(() => "");
+  readLogs(name, "--from", bucket, ...flags).catch(() => "");
 
 const listNumbers = (text: string) =>
   [...text.matchAll(/: number (\d+)$/gm)].map(([, number]) => Number(number));
@@ -51,6 +52,7 @@ systemctl restart agent-boot.service || true`;
 before(async () => {
   cluster = await Cluster.up(stack);
   await faults.setApiFaultSeed(undefined);
+  bucket = (await runScript("m1", "sed -n s/^BUCKET=//p /etc/etcd-cluster/boot.env")).trim();
   for (const name of ["m1", "m3"]) await runScript(name, logNumbers);
   await runScript("m2", crashAgent);
 });
