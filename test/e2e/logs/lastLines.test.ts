@@ -33,7 +33,7 @@ const listNumbers = (text: string) =>
 const countUpTo = (length: number) => Array.from({ length }, (_, at) => at + 1);
 
 /** Logs 20 numbered lines a second as the boot script, and their count when it is stopped. */
-const logNumbers = `systemd-run --unit=boot-script --property=KillMode=mixed python3 -uc '
+const logNumbers = `systemd-run --unit=boot-script --description=numbers --property=KillMode=mixed python3 -uc '
 import signal, time
 stops, count = [], 0
 signal.signal(signal.SIGTERM, lambda *_: stops.append(1))
@@ -124,7 +124,7 @@ test("after `fence`, no line is missing, and etcd's last ones are there", async 
   assert.match(text, /: Stopped agent-boot\.service/);
 });
 
-test("without S3, the last upload gives up after six seconds", async (t) => {
+test("without S3, the last upload gives up before systemd has to end it", async (t) => {
   await faults.partitionFromS3("no-s3", [await memberNow(cluster, "m3")]);
   const start = performance.now();
   const journal = await runScript(
