@@ -100,16 +100,25 @@ export function addLeaderChange(
     const lost = { at, what, isPolled: isPolled === true, isTold: false };
     return { history: { at, last, loss: lost }, events: [] };
   }
+  // A status has the term of the last applied entry, so it can pair a new leader with an old term.
+  const hasOldTerm =
+    last?.generation === generation && (leader === last.id ? term < last.term : term <= last.term);
+  if (isPolled && hasOldTerm) return unchanged;
   const isKnown = last?.id === leader && last.term === term && last.generation === generation;
   if (isKnown && loss === undefined) return unchanged;
   const name = names[leader] ?? `member ${leader}`;
   const what = leader === self ? "leads" : `follows ${name}`;
   const previous = last === undefined || last.id === leader ? "" : `; before, ${last.name} led`;
   const after = loss && `, ${((at - loss.at) / 1000).toFixed(3)} s after it ${loss.what}`;
+  // The first poll, as after an upgrade, may find a leader that was elected months ago.
+  const timing =
+    isPolled && !last
+      ? " (since before its agent first looked)"
+      : describeTiming(isPolled === true);
   const event: ClusterEvent = {
     at: Math.floor(at),
     kind: "election",
-    text: `${what} in term ${term} of generation ${generation}${after ?? previous}${describeTiming(isPolled === true)}`,
+    text: `${what} in term ${term} of generation ${generation}${after ?? previous}${timing}`,
     leadership: { generation, term, role: leader === self ? "leads" : "follows" },
   };
   return {

@@ -57,6 +57,8 @@ function createMember(t: TestContext, logLevel: "info" | "warn") {
       if (logLevel === "info") journal.push({ ts: new Date(), logger: "raft", msg });
       view = { leader, term };
     },
+    /** etcd's status has the term of the last entry that it has applied. */
+    showTerm: (term: number) => (view = { ...view, term }),
     async watch(seconds: number) {
       for (let second = 0; second < seconds; second += 1) {
         t.mock.timers.tick(1000);
@@ -116,11 +118,27 @@ test("polls stand in for a log without raft's lines, and say so", async (t) => {
   member.restartAgent();
   await member.watch(5);
   assert.deepEqual(await readRows(), [
-    "1100 follows m2 in term 2 of generation 0 (dated when noticed)",
+    "1100 follows m2 in term 2 of generation 0 (since before its agent first looked)",
     "6200 lost its leader m2 (dated when noticed)",
     "8300 leads in term 3 of generation 0, 2.100 s after it lost its leader m2 (dated when noticed)",
   ]);
 });
+
+for (const logLevel of ["info", "warn"] as const) {
+  test(`a status with the new leader and the old term is no election, at ${logLevel}`, async (t) => {
+    const member = createMember(t, logLevel);
+    await member.watch(5);
+    member.see("a1", 3);
+    member.showTerm(2);
+    await member.watch(1);
+    member.showTerm(3);
+    await member.watch(5);
+    const won = "leads in term 3 of generation 0; before, m2 led";
+    assert.deepEqual((await readRows()).slice(1), [
+      logLevel === "info" ? `5200 ${won}` : `7200 ${won} (dated when noticed)`,
+    ]);
+  });
+}
 
 test("the reader of 0.5.0 reads the new keys and fields", async (t) => {
   const [checkout, archive] = [join(root, "release"), join(root, "release.tar")];
