@@ -18,6 +18,7 @@ import { readFileIfExists } from "../adapters/os/files.ts";
 import { withLock } from "../adapters/os/lock.ts";
 import { createDedupingLogger, describeError, logLine } from "../adapters/os/log.ts";
 import { paths } from "../adapters/os/paths.ts";
+import { removeVolumeClaim } from "../adapters/volume/claim.ts";
 import { removeJoinIntent } from "../adapters/volume/filesystem.ts";
 import type { AgentAction } from "../decisions/facts.ts";
 import { nextAction } from "../decisions/member/nextAction.ts";
@@ -82,6 +83,8 @@ export async function runMainLoop(saveStatus: () => Promise<unknown>): Promise<s
       await publishAgentState({ state: "failing", reason: describeError(error) });
     }
     if ((await readInstalledRelease()) !== release) {
+      // The next agent claims the volume again, unless it is too old to remove a claim.
+      await removeVolumeClaim();
       // Exit after a failed round too: an older agent may not parse a newer desired state.
       return "another agent was installed; systemd starts it";
     }
