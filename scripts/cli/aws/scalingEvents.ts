@@ -1,16 +1,24 @@
 /** Asks Auto Scaling which machines came and went, and why. It keeps that for six weeks. */
 
-import { AutoScalingClient, paginateDescribeScalingActivities } from "@aws-sdk/client-auto-scaling";
+import {
+  AutoScalingClient,
+  paginateDescribeScalingActivities,
+  type Activity,
+} from "@aws-sdk/client-auto-scaling";
 import { sanitizeToOneLine } from "../terminal/untrustedText.ts";
 import { getAwsApiConfig } from "./credentials.ts";
 import type { EventWithAuthor } from "./events.ts";
 
 /** An activity has no field for its kind or its instance. */
-function describeActivity(description: string, cause: string): string | undefined {
+function describeActivity(activity: Activity): string | undefined {
+  const { Description: description = "", Cause: cause = "", AutoScalingGroupState } = activity;
+  // Only the group's name is known, and a destroyed cluster may have had the same.
+  const whose =
+    AutoScalingGroupState === "Deleted" ? " (of a removed member or an earlier cluster)" : "";
   const [, launched] = /^Launching a new EC2 instance: (i-\w+)/.exec(description) ?? [];
-  if (launched !== undefined) return `Auto Scaling launches ${launched}`;
+  if (launched !== undefined) return `Auto Scaling launches ${launched}${whose}`;
   const [, ended] = /^Terminating EC2 instance: (i-\w+)/.exec(description) ?? [];
-  return ended && sanitizeToOneLine(`Auto Scaling removes ${ended}: ${cause}`);
+  return ended && sanitizeToOneLine(`Auto Scaling removes ${ended}${whose}: ${cause}`);
 }
 
 /** Includes the deleted groups of this name. A group that never existed has no events. */
@@ -28,8 +36,8 @@ export async function readScalingEvents(
       { client },
       request,
     )) {
-      for (const { Description = "", Cause = "", StartTime } of Activities) {
-        const [at, text] = [Number(StartTime), describeActivity(Description, Cause)];
+      for (const activity of Activities) {
+        const [at, text] = [Number(activity.StartTime), describeActivity(activity)];
         if (text && at >= since && at <= until)
           events.push({ at, kind: "machine", text, by: member });
       }

@@ -303,15 +303,15 @@ test("what a member has written is escaped and bounded, and hides no other uploa
 });
 
 test("events has Auto Scaling's machines, also a removed member's, and the rest if it is denied", async () => {
-  const activity = (text: string, second: number) =>
-    `<member><Description>${text}</Description><Cause>it was stopped.</Cause><StartTime>${time(second).replace("+00:00", "Z")}</StartTime></member>`;
+  const activity = (text: string, second: number, state = "Deleted") =>
+    `<member><AutoScalingGroupState>${state}</AutoScalingGroupState><Description>${text}</Description><Cause>it was stopped.</Cause><StartTime>${time(second).replace("+00:00", "Z")}</StartTime></member>`;
   const activities = [
-    activity(`Launching a new EC2 instance: ${current}`, 280),
+    activity(`Launching a new EC2 instance: ${current}`, 280, "InService"),
     activity(`Terminating EC2 instance: ${old}`, 270),
     activity("Terminating EC2 instance: i-00000009", -10),
   ];
   let isDenied = false;
-  // m5 was removed, and the other groups never existed.
+  // m5 was removed and added again, and the other groups never existed.
   shell.replies.set("DescribeScalingActivities", (_request, body) => {
     if (isDenied) return denied;
     if (!body.includes("-m5&IncludeDeletedGroups=true"))
@@ -326,7 +326,7 @@ test("events has Auto Scaling's machines, also a removed member's, and the rest 
     return [code, lines.slice(1), stderr.includes("INCOMPLETE: Auto Scaling did not say")];
   };
   const started = "2026-01-02T03:05:05.000Z  m1  machine  started";
-  const ended = `2026-01-02T03:04:30.000Z  m5  machine  Auto Scaling removes ${old}: it was stopped.`;
+  const ended = `2026-01-02T03:04:30.000Z  m5  machine  Auto Scaling removes ${old} (of a removed member or an earlier cluster): it was stopped.`;
   const launched = `2026-01-02T03:04:40.000Z  m5  machine  Auto Scaling launches ${current}`;
   assert.deepEqual(await readRows(), [0, [ended, launched, started], false]);
   isDenied = true;
