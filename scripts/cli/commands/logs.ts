@@ -125,10 +125,16 @@ async function completeJournal(
   member: string,
   query: LogQuery,
 ): Promise<string> {
-  const copy = `${file}-complete`;
+  let copy = file;
   await progressReporter.during("reading the bucket", async () => {
-    const uploads = readStoredLines(await listStoredLogs(bucket, member, query), query);
-    await pipeline(mergeStoredLines(readJournalLines(file), uploads), createWriteStream(copy));
+    const objects = await listStoredLogs(bucket, member, query);
+    // A machine may still log while its successor boots, and only one machine's lines are in order.
+    for (const machine of new Set(objects.map(({ instanceId }) => instanceId))) {
+      const own = objects.filter(({ instanceId }) => instanceId === machine);
+      const merged = mergeStoredLines(readJournalLines(copy), readStoredLines(own, query));
+      copy = copy === `${file}-a` ? `${file}-b` : `${file}-a`;
+      await pipeline(merged, createWriteStream(copy));
+    }
   });
   return copy;
 }

@@ -177,6 +177,19 @@ test("lines that the journal has lost come from the bucket, each once, and count
   assert.deepEqual((await run("logs m1 -n 4")).lines, lines.slice(-4));
 });
 
+test("a machine that shuts down while its successor boots doubles none of the successor's lines", async () => {
+  objects.clear();
+  store(old, 280, 320, [290, 315]);
+  store(current, 300, 360, [310, 311, 330, 340]);
+  setJournal(310, 311, 340);
+  assert.deepEqual((await run("logs m1")).lines, [
+    machine(old),
+    shown(290),
+    machine(current),
+    ...[310, 311, 315, 330, 340].map(shown),
+  ]);
+});
+
 test("a note on left-out lines appears only with their units", async () => {
   breakSsh();
   objects.clear();
