@@ -26,7 +26,13 @@ const stackTraceLines = 100;
 const stackHeaderPattern = /^goroutine \d+ .*\[running.*\]:$/;
 
 /** `age` orders lines of the same time: it counts the newer lines. */
-type LogLine = Readonly<{ at: number; age: number; unit: string; text: string }>;
+type LogLine = Readonly<
+  Record<"at" | "uptime" | "age", number> & Record<"boot" | "unit" | "text", string>
+>;
+
+/** The journal's order, which `logs` needs for its merge. Times lose it if the clock is set back. */
+const compareLines = (a: LogLine, b: LogLine): number =>
+  (a.boot === b.boot ? a.uptime - b.uptime : 0) || a.at - b.at || b.age - a.age;
 
 /** Takes each unit's entries newest first. Its memory is bounded, however many there are. */
 export class LogSelector {
@@ -66,7 +72,8 @@ export class LogSelector {
       .split("\n")
       .map((part) => `${prefix}${part}\n`)
       .join("");
-    const line = { at, age: this.#count++, unit, text };
+    const [boot, uptime] = [read("_BOOT_ID"), Number(read("__MONOTONIC_TIMESTAMP"))];
+    const line = { at, boot, uptime, age: this.#count++, unit, text };
     this.units.add(unit);
     if (unit !== "etcd") this.#keep(unit === "agent" ? "agent" : "other", [line]);
     else if (own === undefined || level === "panic" || level === "fatal")
@@ -89,7 +96,7 @@ export class LogSelector {
   /** Returns the upload's text, oldest line first. `isComplete`: every entry has been added. */
   format(since: number, isComplete: boolean): string {
     this.#keep("etcd", this.#trace.splice(0));
-    const lines = this.#kept.sort((a, b) => a.at - b.at || b.age - a.age).map(({ text }) => text);
+    const lines = this.#kept.sort(compareLines).map(({ text }) => text);
     return this.#formatNote(since, isComplete) + lines.join("");
   }
 

@@ -116,3 +116,14 @@ test("a flood of every kind fills the limit, and no more", () => {
 test("a read that was cut short is noted", () => {
   expect(select([], false)).toBe("999 note the oldest lines were not read in time\n");
 });
+
+test("lines keep the journal's order when the clock is set back, and across a reboot", () => {
+  const line = (text: string, _BOOT_ID: string, uptime: number, ms: number) => ({
+    ...(text === "c" ? etcd(text) : agent(text)),
+    _BOOT_ID,
+    __MONOTONIC_TIMESTAMP: String(uptime),
+    __REALTIME_TIMESTAMP: String(1000 * ms),
+  });
+  const stepped = [line("a", "1f", 7, 1200), line("b", "1f", 8, 1400), line("c", "1f", 9, 1100)];
+  expect(listMessages([...stepped, line("d", "2f", 1, 9000)])).toEqual(["a", "b", "c", "d"]);
+});
