@@ -1,5 +1,6 @@
 /** Reports which leader this member follows, and uploads the raft log while it is the leader. */
 
+import { existsSync } from "node:fs";
 import { rename, rm, utimes, writeFile } from "node:fs/promises";
 import { setTimeout as sleep } from "node:timers/promises";
 
@@ -17,6 +18,9 @@ import type { ClusterRecord } from "../cluster/record.ts";
 
 const leaderPollIntervalMs = 1000;
 
+/** On a new volume, the main loop saves the cluster record a round after etcd has a quorum. */
+const maxPollsWithoutRecord = 30;
+
 /** The etcd client is recreated after this long, to reload the certificates and the record. */
 const etcdClientLifetimeMs = 600_000;
 
@@ -29,6 +33,7 @@ export class LogArchiver {
   config: MemberConfig | undefined;
   /** The term and leader that this member last reported to the bucket. */
   #named = "";
+  #pollsWithoutRecord = 0;
 
   constructor(machine: Machine) {
     this.#machine = machine;
@@ -57,12 +62,14 @@ export class LogArchiver {
 
   /**
    * Reports this member's leader once per term, because only a leader's log counts. Returns false
-   * while the term is not certain.
+   * while the term is not certain, or the record is about to be saved.
    */
   async #nameLeader(etcd: EtcdEndpoint, status: MemberStatus): Promise<boolean> {
     const { clusterId, raftTerm, leader } = status;
     const named = `${clusterId} ${raftTerm} ${leader ?? ""}`;
     if (named === this.#named) return true;
+    if (!existsSync(paths.goodRecord) && this.#pollsWithoutRecord++ < maxPollsWithoutRecord)
+      return false;
     if (!(await confirmLeaderAndTerm(etcd, status))) return false;
     const { emptyObjectSha256 } = await import("./list.ts");
     const { generation, roster } = await this.#mayUpload(etcd);
