@@ -92,7 +92,9 @@ export function addLeaderChange(
   names: Readonly<Record<string, string>>,
 ): LeadershipUpdate {
   if (at <= before.at) return { history: before, events: [] };
-  const { last, loss } = before;
+  const { loss } = before;
+  // A learner cannot list the members, so it may have learnt its leader's name only later.
+  const last = before.last && { ...before.last, name: names[before.last.id] ?? before.last.name };
   const unchanged = { history: { ...before, at }, events: [] };
   if (leader === undefined) {
     if (last === undefined || loss !== undefined) return unchanged;

@@ -53,6 +53,17 @@ it("gives one event for a quick election, and names the lost leader", () => {
   ).toEqual(["5004 leads in term 3 of generation 1, 0.004 s after it lost its leader m2"]);
 });
 
+it("names a lost leader that it knew only by id while it was a learner", () => {
+  const { history } = addLeaderChange(
+    { at: 0 },
+    { at: 1, self: "a1", term: 2, leader: "b2" },
+    1,
+    {},
+  );
+  const loss = { at: 2, self: "a1", term: 3, leader: undefined };
+  expect(addLeaderChange(history, loss, 1, names).history.loss?.what).toBe("lost its leader m2");
+});
+
 it("gives a lasting loss its own event, once", () => {
   const lost: [number, string] = [5000, "lost leader b2 at term 3"];
   expect(tell(following, lost, [9000, "elected leader b2 at term 2"]).told).toEqual([
