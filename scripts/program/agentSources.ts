@@ -14,6 +14,7 @@ export const agentScripts: readonly string[] = [
   "hide-debug.sh",
   "launcher.sh",
   "logins.py",
+  "root-disk-watch.py",
   "start-in-turn.py",
 ];
 

@@ -13,6 +13,7 @@ import { runLabMachine } from "./scenarios/cgroups.ts";
 import { panicKernel, resetMachine, stallDataDisk } from "./scenarios/crashes.ts";
 import { backUpLargeDatabase, exhaustMemory } from "./scenarios/memory.ts";
 import * as reboots from "./scenarios/reboots.ts";
+import * as rootDisk from "./scenarios/rootDisk.ts";
 
 /**
  * `act` returns its figures. A boot takes minutes, so it continues on the last scenario's guest, if
@@ -29,6 +30,13 @@ const scenarios: Scenario[] = [
   ["stall", "etcd waits 90 s for its disk, without an I/O error", stallDataDisk],
   ["reset", "etcd starts on its own data", resetMachine],
   ["panic", "the machine reboots, and etcd starts on its own data", panicKernel],
+  ["root-hang", "the machine resets", (member) => rootDisk.resetByStall(member, ["root"])],
+  ["root-both", "the machine resets", (member) => rootDisk.resetByStall(member, ["root", "data"])],
+  ["root-minute", "a short stall resets nothing", rootDisk.stallForMinute],
+  ["root-region", "a staggered stall of all members resets nothing", rootDisk.stallAllMembers],
+  ["root-full", "nothing resets, also while the data disk stalls", rootDisk.fillRootAndStallData],
+  ["root-release", "the watch follows an upgrade and a rollback", rootDisk.changeRelease],
+  ["root-alone", "a cluster of one is not reset", rootDisk.stallSingleMember],
   ["first-boot", "it is repeated, and a larger root disk is used", reboots.repeatFirstBoot],
   ["update", "the agent reboots into the new kernel", reboots.updateKernel],
   ["metadata-member", "a reboot does not need it", reboots.rebootMemberWithoutMetadata],

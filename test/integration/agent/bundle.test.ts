@@ -42,6 +42,7 @@ describe("the agent's bundle", () => {
       "logins.py",
       "package.json",
       "proto",
+      "root-disk-watch.py",
       "start-in-turn.py",
       "systemd",
     ]);

@@ -201,16 +201,23 @@ async function replaceSymlink(link: string, target: string): Promise<void> {
   await syncFolder(dirname(link));
 }
 
+const rootDiskUnitName = "etcd-root-disk.service";
+
 async function installSystemdUnits(): Promise<void> {
   const folder = join(paths.base, "agent", "systemd");
   let changed = false;
-  for (const name of await readdir(folder)) {
+  const names = await readdir(folder);
+  for (const name of names) {
     const text = await readFile(join(folder, name), "utf8");
     const options = { mode: 0o644 };
     changed = (await writeFileDurably(join("/etc/systemd/system", name), text, options)) || changed;
   }
   if (changed) {
     await runOrThrow("systemctl", ["daemon-reload"]);
+    // The agent's unit wants this one, but an upgrade may have restarted the agent already.
+    if (names.includes(rootDiskUnitName)) {
+      await runOrThrow("systemctl", ["start", "--no-block", rootDiskUnitName]);
+    }
   }
 }
 

@@ -73,6 +73,14 @@ export class Guest {
     await this.#qemu?.kill();
   }
 
+  async throttleDisk(
+    device: "root" | "data",
+    limits: { iops: number; bps: number },
+  ): Promise<void> {
+    const others = { device, bps_rd: 0, bps_wr: 0, iops_rd: 0, iops_wr: 0 };
+    await this.monitor.send("block_set_io_throttle", { ...others, ...limits });
+  }
+
   async reboot(): Promise<void> {
     await this.waitForBootAfter(() => this.runDetached("systemctl reboot"));
   }

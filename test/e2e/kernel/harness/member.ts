@@ -15,7 +15,7 @@ import { until, waitFor } from "../../../support/poll.ts";
 import { config } from "../../../unit/agent/config.ts";
 import { cluster, type GuestCloud } from "./cloud.ts";
 import { Guest, stepSeconds } from "./guest.ts";
-import { instance } from "./qemu.ts";
+import { instance, peerAddresses } from "./qemu.ts";
 import type { GuestFiles } from "./setup.ts";
 
 /** The user's boot script adds a line to this file. */
@@ -77,6 +77,9 @@ export class Member extends Guest {
     const ca = await createTestCa(cluster.name);
     const server = await ca.sign("m1", [instance.address, "127.0.0.1", "localhost"]);
     const [agent, client] = [await ca.sign("agent-m1", []), await ca.sign("client", [])];
+    // Signed now, because an emulated guest's clock falls behind the host's.
+    const peer = await ca.sign("peer", [instance.address, ...peerAddresses]);
+    writeFileSync(join(this.folder, "peer.pem"), `${peer.key}${peer.certificate}`);
     const { parameters, certificates } = config();
     this.cloud.parameters
       .set(parameters.serverKey, server.key)

@@ -13,7 +13,12 @@ export const instance = {
   volumeId: "vol-0123456789abcdef1",
 } as const;
 
+/** Outside the guest's subnet, so that QEMU passes connections on to the host. */
+export const peerAddresses = ["10.9.1.11", "10.9.1.12"] as const;
+
 export const gp3Limits = { iops: 3000, bps: 125 * 2 ** 20 } as const;
+
+export const stalledLimits = { iops: 0, bps: 1 } as const;
 
 /**
  * Under emulation the guest's clock advances by a nanosecond for each instruction, so that the

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import type { Member } from "../harness/member.ts";
-import { gp3Limits } from "../harness/qemu.ts";
+import { gp3Limits, stalledLimits } from "../harness/qemu.ts";
 import { runUnderWriter } from "../harness/writer.ts";
 
 async function crashMachine(member: Member, crash: () => Promise<void>): Promise<object> {
@@ -21,20 +21,17 @@ export function panicKernel(member: Member): Promise<object> {
 }
 
 export async function stallDataDisk(member: Member): Promise<object> {
-  const others = { device: "data", bps_rd: 0, bps_wr: 0, iops_rd: 0, iops_wr: 0 };
-  const throttle = (limits: object) =>
-    member.monitor.send("block_set_io_throttle", { ...others, ...limits });
   let startSeconds = 0;
   const writes = await runUnderWriter(member, async (countWrites) => {
     startSeconds = await member.readStartSeconds("etcd");
-    await throttle({ iops: 0, bps: 1 });
+    await member.throttleDisk("data", stalledLimits);
     await member.run(
       "timeout 60 sh -c 'until test -e /run/etcd-cluster/hang.json; do sleep 1; done'",
     );
     const before = countWrites();
     await member.run("sleep 90");
     assert.equal(countWrites(), before);
-    await throttle(gp3Limits);
+    await member.throttleDisk("data", gp3Limits);
   });
   assert.doesNotMatch(await member.run("dmesg"), /I\/O error|nvme nvme.*timeout|EXT4-fs error/);
   assert.equal(await member.readStartSeconds("etcd"), startSeconds, "etcd was restarted");
