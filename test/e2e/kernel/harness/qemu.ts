@@ -1,7 +1,6 @@
 /** Runs a QEMU machine that looks like a Nitro instance with gp3 volumes. */
 
 import assert from "node:assert/strict";
-import { existsSync } from "node:fs";
 import { execa } from "execa";
 
 export const instance = {
@@ -22,12 +21,17 @@ export const stalledLimits = { iops: 0, bps: 1 } as const;
 
 /**
  * Under emulation the guest's clock advances by a nanosecond for each instruction, so that the
- * deadlines of systemd and the agent hold on a slow or busy host.
+ * deadlines of systemd and the agent hold on a slow or busy host. KVM is not used: inside a virtual
+ * machine, /dev/kvm can exist without being able to boot the guest.
  */
-const accelerator =
-  existsSync("/dev/kvm") && process.arch === "x64"
-    ? ["-accel", "kvm", "-cpu", "host"]
-    : ["-accel", "tcg,tb-size=1024", "-cpu", "Westmere", "-icount", "shift=0,sleep=on"];
+const accelerator = [
+  "-accel",
+  "tcg,tb-size=1024",
+  "-cpu",
+  "Westmere",
+  "-icount",
+  "shift=0,sleep=on",
+];
 
 function listQemuArguments(): string[] {
   const uuid = "ec200000-0000-4000-8000-000000000001";
