@@ -8,7 +8,7 @@ The main thread must never touch a disk: memory is locked, all imports are here,
 
 import contextlib
 import ctypes
-import encodings.idna  # ssl would import it at the first connection.
+import encodings.idna  # noqa: F401 (ssl would import it at the first connection)
 import json
 import mmap
 import os

@@ -1,7 +1,6 @@
 /** The root disk stops answering, which resets the machine only while the others' disks answer. */
 
 import assert from "node:assert/strict";
-import { setTimeout as sleep } from "node:timers/promises";
 import { until } from "../../../support/poll.ts";
 import { stepSeconds } from "../harness/guest.ts";
 import type { Member } from "../harness/member.ts";
@@ -52,6 +51,21 @@ print(0 if None in (before, after) else after - before)`;
   return Number(await member.run(`python3 -I -S -c '${script}'`));
 }
 
+/** A stalled guest cannot be asked, and its clock may run slower than the host's. */
+async function startGuestTimer(member: Member, seconds: number): Promise<() => boolean> {
+  const { length } = member.readFile("console.log");
+  const hasPrinted = (text: string) => member.readFile("console.log").slice(length).includes(text);
+  const script = `import ctypes, os, time
+console = os.open("/dev/kmsg", os.O_WRONLY)
+ctypes.CDLL(None).mlockall(3)
+os.write(console, b"<2>the timer runs\\n")
+time.sleep(${seconds})
+os.write(console, b"<2>the timer rings\\n")`;
+  await member.run(`systemd-run --quiet python3 -I -S -c '${script}'`);
+  await until("the guest's timer runs", () => hasPrinted("] the timer runs"), stepSeconds);
+  return () => hasPrinted("] the timer rings");
+}
+
 export function resetByStall(member: Member, disks: Disks): Promise<object> {
   return runWithPeers(member, async () => {
     const { length } = member.readFile("console.log");
@@ -81,8 +95,8 @@ export async function stallSingleMember(member: Member): Promise<object> {
   const readUptime = async () => parseFloat(await member.run("cat /proc/uptime"));
   const stall = async () => {
     const start = await readUptime();
-    // The guest cannot be asked meanwhile, and its clock may run slower than the host's.
-    await stallDisks(member, ["root"], () => sleep(1000 * (longStallSeconds + 40)));
+    const hasRung = await startGuestTimer(member, longStallSeconds + 20);
+    await stallDisks(member, ["root"], () => until("the guest's timer rings", hasRung, 1800));
     assert.ok((await readUptime()) - start > longStallSeconds);
   };
   return { locked, ...(await expectNoReset(member, stall)) };
