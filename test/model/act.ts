@@ -5,7 +5,7 @@ import { runAction } from "../../scripts/agent/member/runAction.ts";
 import { perform } from "./coroutines.ts";
 import type { Agent, Decision } from "./gather.ts";
 import { positionAt } from "./log.ts";
-import { download, hashOf, head, upload } from "./simulated/bucket.ts";
+import { download, hashOf, head, probe, upload } from "./simulated/bucket.ts";
 import { Violation } from "./ledger.ts";
 import { readMembers } from "./requests.ts";
 import type { Steps } from "./store.ts";
@@ -56,7 +56,7 @@ export function buildActionContext(
   return {
     facts,
     processState,
-    machine: { bucket: { download, upload, head, hashOf } },
+    machine: { bucket: { download, upload, head, hashOf, probe } },
     desired: {
       config: {
         member,

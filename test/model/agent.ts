@@ -9,6 +9,7 @@ import { KeyMismatchTracker } from "../../scripts/agent/decisions/member/keyMism
 import { RecoveryCache } from "../../scripts/agent/recovery/context.ts";
 import { RollCallObserver } from "../../scripts/agent/recovery/observe.ts";
 import { act } from "./act.ts";
+import { advanceEarlyWork, prepareSourceEarly } from "./earlyWork.ts";
 import { Abandoned } from "./etcd.ts";
 import { gather, type Agent } from "./gather.ts";
 import { journal } from "./logArchive.ts";
@@ -41,7 +42,9 @@ export function startProcess(world: World, machine: Machine, kind: Process["kind
       ? backup(world, machine, self)
       : kind === "journal"
         ? journal(world, machine, self)
-        : loop({ world, machine, processState, rolls }, self, kind);
+        : kind === "earlySource"
+          ? prepareSourceEarly({ world, machine, processState, rolls })
+          : loop({ world, machine, processState, rolls }, self, kind);
   const process: Process = { kind, program };
   self.process = process;
   machine.processes.push(process);
@@ -97,6 +100,7 @@ function* oneRound(agent: Agent): Program {
   dropIntent(agent);
   if (yield* tryStartFromDisks(agent)) return;
   const { facts, etag } = yield* gather(agent);
+  yield* advanceEarlyWork(agent, facts);
   const action = world.rules.nextAction(facts);
   machine.decision = action;
   if (action.kind === "wait") {

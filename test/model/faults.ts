@@ -116,6 +116,7 @@ const events: Readonly<Record<Exclude<keyof Rates, "agent" | "operator">, Event>
     if (machine !== undefined) {
       world.say(machine.member.name, "reboots");
       delete machine.restoreRequest;
+      delete machine.earlySource;
       machine.permit = world.rules.order.permitInMemory ? false : machine.permit;
       world.kill(machine);
       machine.processes.length = 0;

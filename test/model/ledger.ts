@@ -29,6 +29,9 @@ export class Ledger {
   lost = 0;
   acknowledged = 0;
   generations = 0;
+  /** The hashes of the sources that were prepared early, and the generations that began with one. */
+  readonly earlySources = new Set<string>();
+  earlyGenerations = 0;
   rollCalls = 0;
   /** Restores that an operator began while there was a quorum, and completed. */
   restoresWhileServing = 0;
@@ -257,6 +260,9 @@ export class Ledger {
   #begins(before: ClusterRecord, next: ClusterRecord): void {
     const world = this.#world;
     this.generations += 1;
+    if (next.source.kind === "snapshot" && this.earlySources.has(next.source.sha256)) {
+      this.earlyGenerations += 1;
+    }
     const attested: RollCallAttestation[] = [];
     const operator = world.byOperator.get(next);
     for (const { name } of before.roster) {

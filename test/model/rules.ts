@@ -53,6 +53,10 @@ export interface Order {
   readonly errorRestartsCount: boolean;
   /** etcd does not start from before its volume is tagged as abandoned. */
   readonly barAbandoned: boolean;
+  /** A source that was prepared early records where the log ended then. */
+  readonly earlyRank: boolean;
+  /** That source is discarded when a quorum returns. Only the disk's space depends on it. */
+  readonly discardEarly: boolean;
 }
 
 /** What one run of the model drives. */
@@ -112,5 +116,7 @@ export const realRules: Rules = {
     quorumCounts: true,
     errorRestartsCount: true,
     barAbandoned: true,
+    earlyRank: true,
+    discardEarly: true,
   },
 };

@@ -32,6 +32,7 @@ export interface Outcome {
     readonly rollCalls: number;
     readonly restoresWhileServing: number;
     readonly abandoned: number;
+    readonly earlyGenerations: number;
   };
   readonly trace?: readonly string[];
 }
@@ -67,7 +68,15 @@ export function run(
     scenario,
     steps: world.steps,
     end,
-    counts: { acknowledged, lost, generations, rollCalls, restoresWhileServing, abandoned },
+    counts: {
+      acknowledged,
+      lost,
+      generations,
+      rollCalls,
+      restoresWhileServing,
+      abandoned,
+      earlyGenerations: world.ledger.earlyGenerations,
+    },
     ...(violation === undefined ? {} : { violation }),
     ...(world.trace === undefined ? {} : { trace: world.trace }),
   };

@@ -66,6 +66,8 @@ export interface Scenario {
   readonly byEvidence?: boolean;
   /** No machine is launched after the first ones, and every hang ends with the other faults. */
   readonly withoutLaunches?: boolean;
+  /** EC2's list of the cluster's volumes is wrong, and always empty. */
+  readonly listsNoVolumes?: boolean;
 }
 
 /** What a run is mainly about. */

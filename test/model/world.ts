@@ -1,5 +1,6 @@
 /** The state of a run: bucket, members, machines, volumes and processes. */
 
+import type { EarlySource } from "../../scripts/agent/adapters/machine/earlySource.ts";
 import type { EtcdAlarm } from "../../scripts/agent/cluster/memberList.ts";
 import type { RollCallAttestation } from "../../scripts/agent/cluster/memberReports.ts";
 import type {
@@ -32,7 +33,7 @@ export type Program = Generator<string, void, void>;
 
 /** An agent process. */
 export interface Process {
-  readonly kind: "boot" | "bootstrap" | "backup" | "journal";
+  readonly kind: "boot" | "bootstrap" | "backup" | "journal" | "earlySource";
   readonly program: Program;
 }
 
@@ -77,6 +78,8 @@ export interface Machine {
   decision: AgentAction | undefined;
   /** An operator's request to stop; it stands while that command is among the world's operators. */
   restoreRequest?: { readonly generation: number; readonly command: Program | undefined };
+  /** Null while a source is being prepared before the roll call, or if that has failed. */
+  earlySource?: EarlySource | null;
   hang?: Hang;
   abandoning?: { readonly wasTagged: boolean; readonly requestedAt: number };
   /** A process that is putting a backup into the bucket. */

@@ -275,6 +275,7 @@ export const agentCommands = {
   look: { timeoutSeconds: 60 },
   // A shutdown waits this long for an S3 that does not answer.
   "upload-logs": { timeoutSeconds: 6 },
+  "early-source": { timeoutSeconds: replayCommandSpec.timeoutSeconds, retriesS3: true },
   // One run may take a backup, defragment, and drill the backup and the log.
   upkeep: { timeoutSeconds: 3500, dataPasses: 30 },
 } as const satisfies Record<string, AgentCommandSpec>;

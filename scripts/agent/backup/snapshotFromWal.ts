@@ -18,7 +18,7 @@ import { copyWalAsCommitted } from "../adapters/datadir/wal/copy.ts";
 import { getWalFolder, readWalOrEmpty, type WalFacts } from "../adapters/datadir/wal/log.ts";
 import { readIndexBeforeWal } from "../adapters/datadir/wal/records.ts";
 import { replayWalInSandbox, type WalReplayOptions } from "../adapters/etcd/replay.ts";
-import { syncFolder } from "../adapters/os/files.ts";
+import { describeFolderVersion, syncFolder } from "../adapters/os/files.ts";
 import { describeError } from "../adapters/os/log.ts";
 import { paths } from "../adapters/os/paths.ts";
 import { awaitBothSettled } from "../adapters/os/settled.ts";
@@ -46,8 +46,10 @@ export interface RecoveredSnapshot {
 }
 
 export interface SurvivorRecoveryOptions {
-  /** The survivor's data directory. Its etcd is stopped; it is read and never changed. */
+  /** The survivor's data directory. It is read and never changed. */
   readonly dataDirectory: string;
+  /** Set if its etcd may be running. DataChangedError is thrown if etcd writes during the copy. */
+  readonly isInUse?: boolean;
   /**
    * A temporary folder, removed afterwards. It may exist only as the leftover of an earlier
    * attempt, and its file system needs space for two copies of the data.
@@ -83,6 +85,9 @@ export class SurvivorRecoveryError extends Error {
     this.reason = reason;
   }
 }
+
+/** etcd has written while its files were being copied, so the copy may be torn. */
+export class DataChangedError extends Error {}
 
 /**
  * Makes a snapshot of everything in a survivor's log, without changing the survivor's data. The log
@@ -122,6 +127,7 @@ async function withReplayedDatabase<T>(
   use: (database: string, last: RaftEntryId) => Promise<T>,
 ): Promise<T> {
   const { dataDirectory, workFolder, upTo } = options;
+  const assertUnchanged = options.isInUse === true ? await watchFiles(dataDirectory) : undefined;
   const facts = await readWalOrEmpty(dataDirectory);
   const last = findLastEntryId(facts, await readLastApplied(dataDirectory));
   assertRecoverableWal(facts, last, options.acceptDamage === true);
@@ -132,11 +138,24 @@ async function withReplayedDatabase<T>(
   await mkdir(workFolder, { recursive: true, mode: 0o700 });
   try {
     await assertSpaceForReplay(dataDirectory, workFolder);
-    const { database, term } = await replayWalIntoDatabase(options, facts);
+    const { database, term } = await replayWalIntoDatabase(options, facts, assertUnchanged);
     return await use(database, upTo === undefined ? last : { term, index: upTo });
   } finally {
     await rm(workFolder, { recursive: true, force: true });
   }
+}
+
+/** Returns a check that throws if etcd has written to its log or its database since this call. */
+async function watchFiles(dataDirectory: string): Promise<() => Promise<void>> {
+  const folders = [getWalFolder(dataDirectory), join(dataDirectory, "member", "snap")];
+  const describeFiles = async (): Promise<string> =>
+    (await Promise.all(folders.map(describeFolderVersion))).join("\n");
+  const before = await describeFiles();
+  return async () => {
+    if ((await describeFiles()) !== before) {
+      throw new DataChangedError(`etcd wrote to ${dataDirectory} while it was being copied`);
+    }
+  };
 }
 
 /**
@@ -146,6 +165,7 @@ async function withReplayedDatabase<T>(
 async function replayWalIntoDatabase(
   { dataDirectory, workFolder, etcdFolder, log, isCopy, upTo }: SurvivorRecoveryOptions,
   facts: WalFacts,
+  afterCopy: (() => Promise<void>) | undefined,
 ): Promise<{ database: string; term: bigint }> {
   const index = upTo ?? facts.index;
   const copy = join(workFolder, "data");
@@ -165,6 +185,7 @@ async function replayWalIntoDatabase(
   // An intact log is replayed even if it adds nothing: only etcd's start reads leases and users.
   if (isShort || (applied.index === facts.index && facts.damage !== undefined)) {
     await copyDatabase();
+    await afterCopy?.();
     log(
       `${verboseLinePrefix}the log adds nothing to the database, which has the entries up to ${applied.index}`,
     );
@@ -175,6 +196,7 @@ async function replayWalIntoDatabase(
     copyWalAsCommitted(dataDirectory, copy, generateUnusedMemberId(facts), upTo),
     copyDatabase(),
   );
+  await afterCopy?.();
   if (applied.index > 0n) await downgradeDatabaseVersions(database, etcdFolder);
   log(`${verboseLinePrefix}replaying the log in a copy of the data, with a separate etcd`);
   const how = { dataDirectory: copy, folder: workFolder, etcdFolder, index };

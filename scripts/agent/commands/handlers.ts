@@ -263,6 +263,10 @@ export const commandHandlers: Readonly<Record<AgentCommandName, CommandHandler>>
     const readTimeoutMs = (1000 * agentCommands["upload-logs"].timeoutSeconds) / 3;
     return uploadNewLines(await loadMachineIdentity(), readTimeoutMs);
   }),
+  "early-source": defineHandler("early-source", async () => {
+    const { runEarlySourceCommand } = await import("./earlySource.ts");
+    return runEarlySourceCommand();
+  }),
   upkeep: defineHandler("upkeep", async () => {
     const { runUpkeep } = await import("../upkeep/tasks.ts");
     return runUpkeep();

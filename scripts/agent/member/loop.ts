@@ -30,6 +30,7 @@ import {
 import { CommitIndexRecorder, CommitIndexReporter } from "./commitIndex.ts";
 import { LogArchiver } from "../archive/logArchiver.ts";
 import { listBackgroundTasks } from "./backgroundTasks.ts";
+import { EarlyWorker } from "./earlyWork.ts";
 import { FactGatherer, type GatheredFacts } from "./observe.ts";
 import { noteResourceLosses } from "./resourceLosses.ts";
 import { runAction } from "./runAction.ts";
@@ -114,6 +115,7 @@ class MemberAgent {
   readonly #commits = new CommitIndexRecorder();
   readonly #reach: CommitIndexReporter;
   readonly #journal: LogArchiver;
+  readonly #early: EarlyWorker;
   readonly #setTaskCondition: SetTaskCondition;
   readonly #logFailure = createDedupingLogger();
   #sshIsOpen = false;
@@ -127,6 +129,7 @@ class MemberAgent {
     this.#machine = machine;
     this.#gatherer = new FactGatherer(machine, { comparesKeys: true });
     this.#journal = archiver;
+    this.#early = new EarlyWorker(machine);
     this.#setTaskCondition = setTaskCondition;
     this.#reach = new CommitIndexReporter(machine.bucket, this.#gatherer.processState);
   }
@@ -166,6 +169,7 @@ class MemberAgent {
     await noteResourceLosses(facts);
     const savedCommitIndex = await this.#keep(gathered);
     await recordObservedEvents(gathered);
+    await this.#early.advance(facts);
     const action = nextAction(facts);
     if (action.kind === "idle") {
       await publishIdleState(gathered);

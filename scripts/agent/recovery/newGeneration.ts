@@ -7,6 +7,7 @@ import { join } from "node:path";
 
 import { keepLossNotice, putLossNotice } from "../adapters/aws/lossNoticeStore.ts";
 import { BadObjectError } from "../adapters/aws/objectStore.ts";
+import { stopEarlySource } from "../adapters/machine/earlySource.ts";
 import { recordEvent } from "../adapters/machine/eventSpool.ts";
 import { withFailpoints } from "../adapters/os/failpoint.ts";
 import { logLine } from "../adapters/os/log.ts";
@@ -20,6 +21,7 @@ import { nextGeneration, type NextGenerationSource } from "../cluster/recordChan
 import type { GenerationSource } from "../decisions/facts.ts";
 import { describeRecoveryLoss } from "../decisions/recovery/lossNotices.ts";
 import { updateClusterRecord, type ActionContext } from "./context.ts";
+import { confirmEarlySource } from "./earlySource.ts";
 import { withProgressReports } from "./rollCall.ts";
 import {
   addRevisionBump,
@@ -137,7 +139,10 @@ async function prepareGenerationSource(
   };
   const planned = { ...context, planRestore, refusesMismatch };
   return withScratchFolder(self.volumeId, async (folder) => {
-    // The source of an earlier attempt takes space that this one needs.
+    const early = await confirmEarlySource(context, record, source, folder);
+    if (early !== undefined) return { ...early, bumped: addRevisionBump(early, record, roll, now) };
+    // The work of an earlier attempt takes space that this one needs.
+    await stopEarlySource();
     await removeStagedSource();
     try {
       const verified =

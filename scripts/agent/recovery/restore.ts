@@ -10,6 +10,7 @@ import { restoreSnapshot } from "../adapters/etcd/snapshot.ts";
 import { publishAgentState } from "../adapters/machine/agentState.ts";
 import { installArtifacts } from "../adapters/machine/artifacts.ts";
 import { formatInitialCluster } from "../adapters/machine/etcdEnvironment.ts";
+import { findPrefetchedSource } from "../adapters/machine/prefetchedSources.ts";
 import { withFailpoints } from "../adapters/os/failpoint.ts";
 import { readFileIfExists, syncFolder, writeFileDurably } from "../adapters/os/files.ts";
 import { describeError, logLine } from "../adapters/os/log.ts";
@@ -142,7 +143,8 @@ async function fetchAndRestoreSource(
   const target = describeRestoreTarget(context, record, source.bump);
   await rm(paths.restoring, { recursive: true, force: true });
   return withScratchFolder(context.facts.self.volumeId, async (folder) => {
-    const file = joinPath(folder, "source.db");
+    const prefetched = await findPrefetchedSource(source.sha256);
+    const file = prefetched ?? joinPath(folder, "source.db");
     const restore = async (): Promise<void> => {
       await rm(paths.restoring, { recursive: true, force: true });
       await restoreSnapshot({
@@ -155,7 +157,7 @@ async function fetchAndRestoreSource(
     try {
       const isRestored = await withFailpoints("restore:fetch", async () => {
         if (await takeRestoredData(paths.restoring, source.sha256, target)) return true;
-        if (await takeStagedSource(source.sha256, file)) return false;
+        if (prefetched !== undefined || (await takeStagedSource(source.sha256, file))) return false;
         // The hash is enough, because the member that prepared the source has checked its pages.
         await runRecoveryStep("downloading the data", (onProgress) =>
           context.machine.bucket.download(source.key, source.sha256, file, undefined, onProgress),
@@ -172,6 +174,9 @@ async function fetchAndRestoreSource(
       if (!giveUpOnSource(context.processState, record, error)) throw error;
       logLine(`cannot use the record's source: ${describeError(error)}`);
       return false;
+    } finally {
+      // The sync below need not write the file, and a prefetched one that has failed is not reused.
+      await rm(file, { force: true });
     }
     await runOrThrow("chown", ["-R", "etcd:etcd", paths.restoring]);
     await chmod(paths.restoring, 0o700);

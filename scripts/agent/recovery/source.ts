@@ -6,6 +6,7 @@ import { join } from "node:path";
 
 import { describeReplayMismatch } from "../../../components/contract/api/replayMismatch.ts";
 import { bucketKeys } from "../../../components/contract/names/storage.ts";
+import type { Bucket } from "../adapters/aws/s3.ts";
 import { retryWhileThrottled } from "../adapters/aws/throttling.ts";
 import { readLastKeyRevision } from "../adapters/datadir/database.ts";
 import { restoreSnapshot } from "../adapters/etcd/snapshot.ts";
@@ -21,7 +22,11 @@ import { readNearbyBackupReadings } from "../backup/readings.ts";
 import { checkDownloadedFile, fetchBackup, fetchVerifiedSnapshot } from "../backup/store.ts";
 import type { LogPosition } from "../cluster/logPosition.ts";
 import { buildPeerUrl } from "../cluster/memberList.ts";
-import type { ClusterRecord, StoredGenerationSource } from "../cluster/record.ts";
+import {
+  storedSourceSchema,
+  type ClusterRecord,
+  type StoredGenerationSource,
+} from "../cluster/record.ts";
 import type { NextGenerationSource } from "../cluster/recordChanges.ts";
 import type { GenerationSource } from "../decisions/facts.ts";
 import { maxPreparedSourceAgeMs } from "../decisions/backup/copyExpiry.ts";
@@ -202,7 +207,7 @@ export async function uploadSource(
   const key = buildSourceKey(sha256);
   await withFailpoints("propose:upload", () =>
     runRecoveryStep("uploading the data", (onProgress) =>
-      bucket.upload(key, file, { sha256, metadata, onProgress }),
+      bucket.upload(key, file, { sha256, metadata: { ...metadata, sha256 }, onProgress }),
     ),
   );
   const stored = await withFailpoints("propose:verify", () =>
@@ -213,6 +218,12 @@ export async function uploadSource(
   );
   if (stored !== sha256) throw new Error(`${key} does not read back with the hash ${sha256}`);
   return key;
+}
+
+/** The hash that a source's uploader has stated; only the record's is to be trusted. */
+export async function readSourceHash(bucket: Bucket, key: string): Promise<string | undefined> {
+  const { metadata } = await bucket.head(key);
+  return storedSourceSchema.shape.sha256.safeParse(metadata["sha256"]).data;
 }
 
 /** An earlier source is uploaded again, because it may be tagged for expiry already. */

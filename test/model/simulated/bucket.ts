@@ -157,6 +157,10 @@ export const retryWhileThrottled = <T>(ask: () => Promise<T>): Promise<T> => ask
 /** Only the hash tells two files apart here. */
 export const head = (): Promise<{ bytes: number }> => done({ bytes: 0 });
 
+export async function probe(key: string): Promise<"readable" | "missing"> {
+  return (await hashOf(key)) === undefined ? "missing" : "readable";
+}
+
 export async function hashOf(key: string): Promise<unknown> {
   const { world, machine } = acting();
   return gone(read(world, machine.member, key));

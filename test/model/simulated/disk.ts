@@ -306,5 +306,6 @@ function generation(): number {
 export const stageSource = (): Promise<void> => done(undefined);
 export const stageRestoredData = stageSource;
 export const removeStagedSource = stageSource;
+export const removeUnclaimedSource = stageSource;
 export const takeStagedSource = (): Promise<boolean> => done(false);
 export const takeRestoredData = takeStagedSource;

@@ -146,3 +146,15 @@ async function syncPath(path: string): Promise<void> {
 export function isErrno(error: unknown, code: string): boolean {
   return typeof error === "object" && error !== null && "code" in error && error.code === code;
 }
+
+/** A text that changes whenever a file in the folder is written, replaced, added or removed. */
+export async function describeFolderVersion(folder: string): Promise<string> {
+  const names = (await readdir(folder)).sort();
+  const files = await Promise.all(
+    names.map(async (name) => {
+      const { ino, size, mtimeMs } = await stat(join(folder, name));
+      return [name, ino, size, mtimeMs].join(" ");
+    }),
+  );
+  return files.join("\n");
+}

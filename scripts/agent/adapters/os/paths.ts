@@ -72,6 +72,12 @@ export const paths = {
   /** An operator's request to stop etcd for a restore, and the source that was prepared for it. */
   restoreRequest: `${agentRootFolder}/run/etcd-cluster/restore-request.json`,
   prepared: `${agentRootFolder}/run/etcd-cluster/prepared.json`,
+  /** Exists once a source is being prepared before the roll call, and then has the result. */
+  earlySource: `${agentRootFolder}/run/etcd-cluster/early-source.json`,
+  /** Held while that source is being prepared. */
+  earlySourceLock: `${agentRootFolder}/run/etcd-cluster/early-source.lock`,
+  /** Sources that were downloaded before the record named one, by hash. */
+  prefetched: `${agentRootFolder}/var/cache/etcd-cluster/prefetched`,
   /** What this member has seen of the last restore of a serving cluster. */
   restoreEvidence: `${agentRootFolder}/run/etcd-cluster/restore-evidence.json`,
   /** AWS's notices about this machine, as text for `status`. */

@@ -26,6 +26,7 @@ import {
   detachVolume,
   findAttachment,
   isVolumeAbandoned,
+  isVolumeAlive,
   isEc2Error,
   listVolumes,
   buildMemberTagFilters,
@@ -345,11 +346,6 @@ export class VolumeFinder {
     await releaseVolume(volumeId);
     await detachVolume(this.#clients, { VolumeId: volumeId, InstanceId: instanceId });
   }
-}
-
-/** EC2 lists a volume for a while after its deletion, and as `error` after its data is lost. */
-function isVolumeAlive({ State }: Volume): boolean {
-  return State !== "deleting" && State !== "deleted" && State !== "error";
 }
 
 /** A machine's root disk has the member's tags too. */

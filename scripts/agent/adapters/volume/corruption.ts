@@ -4,9 +4,6 @@
  * beside the data, so that no later process starts etcd on it.
  */
 
-import { readdir, stat } from "node:fs/promises";
-import { join } from "node:path";
-
 import { z } from "zod";
 
 import { listJournalErrors } from "../../cluster/etcdOutput.ts";
@@ -14,7 +11,7 @@ import { explainWalBehindDatabase } from "../../cluster/logPosition.ts";
 import { detectStaleVolume, type ReachedLogIndex } from "../../cluster/memberReports.ts";
 import { checkDatabase, readLastApplied } from "../datadir/database.ts";
 import { readWal, type WalFacts } from "../datadir/wal/log.ts";
-import { readFileIfExists, writeFileDurably } from "../os/files.ts";
+import { describeFolderVersion, readFileIfExists, writeFileDurably } from "../os/files.ts";
 import { describeError, logLine } from "../os/log.ts";
 import { paths } from "../os/paths.ts";
 import { runProgram } from "../os/process.ts";
@@ -29,7 +26,7 @@ export class CachedWalFacts {
 
   /** The facts of the log; undefined when it cannot be read at all. */
   async facts(): Promise<WalFacts | undefined> {
-    const signature = await this.#signature();
+    const signature = await describeFolderVersion(paths.writeAheadLog);
     if (this.#seen?.signature !== signature) {
       let facts: WalFacts | undefined;
       try {
@@ -42,17 +39,6 @@ export class CachedWalFacts {
       this.#seen = { signature, facts };
     }
     return this.#seen.facts;
-  }
-
-  async #signature(): Promise<string> {
-    const names = (await readdir(paths.writeAheadLog)).sort();
-    const files = await Promise.all(
-      names.map(async (name) => {
-        const { size, mtimeMs } = await stat(join(paths.writeAheadLog, name));
-        return [name, size, mtimeMs].join(" ");
-      }),
-    );
-    return files.join("\n");
   }
 }
 

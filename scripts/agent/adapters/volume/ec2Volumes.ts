@@ -6,6 +6,7 @@ import {
   formatAbandonedVolumeTag,
   ownerTagKeys,
 } from "../../../../components/contract/names/tags.ts";
+import type { ClusterRecord } from "../../cluster/record.ts";
 import type { AwsClients } from "../aws/clients.ts";
 
 /** Whether EC2 has answered with one of these error codes. */
@@ -86,7 +87,27 @@ export function findAttachment(volume: Volume | undefined): VolumeAttachment | u
   return volume?.Attachments?.find(({ State }) => State !== "detached");
 }
 
+/** EC2 lists a volume for a while after its deletion, and as `error` after its data is lost. */
+export function isVolumeAlive({ State }: Volume): boolean {
+  return State !== "deleting" && State !== "deleted" && State !== "error";
+}
+
 /** Whether the member or an operator has abandoned the volume. */
 export function isVolumeAbandoned(volume: Volume | undefined, member: string): boolean {
   return readVolumeTag(volume, ownerTagKeys.member) === formatAbandonedVolumeTag(member);
+}
+
+/** The members of the roster whose volume EC2 does not list as usable. */
+export async function listMembersWithLostVolume(
+  clients: AwsClients,
+  cluster: string,
+  roster: ClusterRecord["roster"],
+): Promise<string[]> {
+  const volumes = await listVolumes(clients, { [`tag:${ownerTagKeys.cluster}`]: cluster });
+  return roster
+    .filter(({ name, volumeId }) => {
+      const volume = volumes.find(({ VolumeId }) => VolumeId === volumeId);
+      return volume === undefined || !isVolumeAlive(volume) || isVolumeAbandoned(volume, name);
+    })
+    .map(({ name }) => name);
 }

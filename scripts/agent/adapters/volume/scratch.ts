@@ -72,6 +72,7 @@ export async function assertFreeSpace(needed: Omit<DiskSpaceEstimate, "freeBytes
 const workFolderLocks = {
   backup: paths.backupLock,
   drill: paths.upkeepLock,
+  "early-source": paths.earlySourceLock,
   history: paths.historyLock,
   usage: paths.usageLock,
 };
@@ -84,7 +85,7 @@ type WorkFolderTask = keyof typeof workFolderLocks;
  */
 export async function removeAbandonedWorkFolders(): Promise<void> {
   await removeExpiredSource();
-  for (const name of ["backup", "drill", "history", "usage"] as const) {
+  for (const name of Object.keys(workFolderLocks) as WorkFolderTask[]) {
     if (!existsSync(join(paths.upkeep, name))) continue;
     try {
       await withLock(() => removeWorkFolder(name), 0, workFolderLocks[name]);

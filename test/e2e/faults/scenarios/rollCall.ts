@@ -7,7 +7,7 @@ import { requireMachine } from "../../../../lab/cli/fault/members.ts";
 import { waitFor } from "../../../support/poll.ts";
 import { aroundEach, Deaths } from "../harness/deaths.ts";
 import { scenario } from "../harness/scenario.ts";
-import { backUp, dieAt, hasDied } from "../harness/machine.ts";
+import { backUp, dieAt, hasDied, on } from "../harness/machine.ts";
 import { now } from "../writer/clock.ts";
 import { destroyAllBut, ownRevision, recoverySeconds } from "./recovery.ts";
 
@@ -111,7 +111,7 @@ function survivorsDiskIsLost(): void {
       note("backup", await backUp(leader));
       const { root } = requireMachine(survivor);
       assert.ok(root);
-      dieAt(root, "propose:upload:before");
+      dieAt(root, "earlySource:snapshot:before", "propose:upload:before");
       const doomed = all.filter((each) => each !== survivor);
       const made = await destroyAllBut(stage, survivor, doomed);
       await waitFor("the survivor's log to be on its way", recoverySeconds, () =>
@@ -136,7 +136,7 @@ function quorumComesBack(): void {
     what: "two members stand still long enough for a roll call, and go on in the middle of it",
     withinSeconds: 180,
     act: async ({ cluster, note }) => {
-      const { followers } = await cluster.roles();
+      const { leader, followers } = await cluster.roles();
       const before = await cluster.bucketView().record();
       const at = now();
       const goOn = freezeEtcd(followers);
@@ -146,6 +146,7 @@ function quorumComesBack(): void {
           return record.phase === "rollCall" || record.epoch > before.epoch ? record : undefined;
         });
         note("epoch", during.epoch);
+        await on(leader, ["test", "!", "-e", "/run/etcd-cluster/early-source.json"]);
         await sleep(1000);
       } finally {
         goOn();

@@ -13,7 +13,7 @@ import type { LabMember } from "../../../../lab/cli/fault/members.ts";
 import { waitFor } from "../../../support/poll.ts";
 import { control } from "../../lab/support.ts";
 import { scenario, type Made, type Stage } from "../harness/scenario.ts";
-import { memberNow, on } from "../harness/machine.ts";
+import { dieAt, memberNow, on } from "../harness/machine.ts";
 import { destroyAllBut, recoverySeconds } from "./recovery.ts";
 
 /** How long the network to S3 is gone in the middle of an upload. */
@@ -59,10 +59,14 @@ export function uploadScenarios(): void {
 }
 
 /** Destroys all machines and volumes but one follower's. */
-async function loseMajority(stage: Stage): Promise<{ survivor: LabMember; made: Made }> {
+async function loseMajority(
+  stage: Stage,
+  ...failpoints: string[]
+): Promise<{ survivor: LabMember; made: Made }> {
   const { followers, all } = await stage.cluster.roles();
   const [survivor] = followers;
   assert.ok(survivor);
+  dieAt(survivor.machine?.root ?? assert.fail(), ...failpoints);
   const doomed = all.filter((each) => each !== survivor);
   return { survivor, made: await destroyAllBut(stage, survivor, doomed) };
 }
@@ -81,7 +85,8 @@ function halfWay(
     act: async (stage) => {
       const { cluster, note } = stage;
       const before = await cluster.bucketView().record();
-      const { survivor, made } = await loseMajority(stage);
+      // Without an early source, the source is uploaded in the roll call.
+      const { survivor, made } = await loseMajority(stage, "earlySource:snapshot:before");
       for (const [name, path] of Object.entries(uploads)) {
         await holdUploads(path);
         const { value: held } = await waitFor(
