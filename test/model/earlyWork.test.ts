@@ -39,7 +39,7 @@ it(
   "finds out when an early source is used although the log has grown since",
   () => {
     const rules = order({ discardEarly: false, earlyRank: false });
-    expect(findViolation(runOf, rules, 1).invariant).toBe(6);
+    expect(findViolation(runOf, rules, 5).invariant).toBe(6);
   },
   scaleDeadline(300_000),
 );

@@ -20,11 +20,12 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, it } from "node:test";
-import { execa } from "execa";
+import { execa, execaSync } from "execa";
 import { defaultLabEtcdVersion } from "../../../lab/toolchain/artifacts.ts";
 import { readDatabase, checkDatabase } from "../../../scripts/agent/adapters/datadir/database.ts";
 import { readWal } from "../../../scripts/agent/adapters/datadir/wal/log.ts";
 import {
+  DataChangedError,
   snapshotSurvivorData,
   type RecoveredSnapshot,
 } from "../../../scripts/agent/backup/snapshotFromWal.ts";
@@ -32,6 +33,7 @@ import { commitAllWalEntries } from "../../support/agent/committedWal.ts";
 import { scaleDeadline } from "../../support/deadline.ts";
 import { EtcdProcesses, type Member } from "../../support/etcd/etcdProcesses.ts";
 import { forEachMinor } from "../../support/etcd/etcdPrograms.ts";
+import { eventually } from "../../support/poll.ts";
 
 const base = mkdtempSync(join(tmpdir(), "etcd-survivor-"));
 after(() => {
@@ -140,6 +142,32 @@ await forEachMinor((version, programs) => {
       for (const member of members) await etcd.serving(member);
     }
     for (const member of members) await etcd.stop(member, "SIGKILL");
+  });
+
+  it("a running etcd's data is copied only while etcd writes nothing, as without a quorum", async () => {
+    const members = await etcd.form(["p", "q"], options);
+    const leader = await etcd.leading(members);
+    const follower = members.find((each) => each !== leader) ?? assert.fail();
+    const snapshot = async (log: (line: string) => void) =>
+      snapshotSurvivorData({
+        dataDirectory: follower.data,
+        workFolder: join(folder, "work"),
+        etcdFolder: programs,
+        log,
+        isInUse: true,
+      });
+    // The first line is logged after the log was read, and before the files are copied.
+    const write = (): unknown =>
+      execaSync(join(programs, "etcdctl"), ["--endpoints", leader.clientUrl, "put", "late", "1"]);
+    await assert.rejects(snapshot(write), DataChangedError);
+    await etcd.stop(leader, "SIGKILL");
+    const recovered = await eventually(() => snapshot(silent), 20, 200);
+    await etcd.stop(follower);
+    const { term, index } = await readWal(follower.data);
+    assert.deepEqual([recovered.term, recovered.index], [term, index]);
+    const next = await restored(recovered.file, "next-running");
+    assert.ok((await keysOf(next)).has("late"));
+    await etcd.stop(next, "SIGKILL");
   });
 
   it("a learner's data, and a removed member's: etcd alone panics, the agent gets everything", async () => {

@@ -9,11 +9,13 @@ import { underWriter, type Made, type Stage } from "../../../e2e/faults/harness/
 import { untilAged } from "../../../e2e/faults/harness/volumes.ts";
 import { destroyAllBut } from "../../../e2e/faults/scenarios/recovery.ts";
 import { now } from "../../../e2e/faults/writer/clock.ts";
-import { baselineBundle, measureBaselineAgent } from "../../baseline.ts";
-import { countKeys, fillDatabase, fillPrefix } from "../harness/data.ts";
+import { resumption } from "../../../e2e/faults/writer/judge.ts";
+import { must } from "../../../e2e/lab/support.ts";
+import { measureBaselineAgent } from "../../baseline.ts";
+import { countKeys, fillDatabase, fillPrefix, suitePrefix } from "../harness/data.ts";
 import { saveJournals } from "../harness/journals.ts";
 import { clusterSettings } from "../harness/lab.ts";
-import { sizeSuite, waitForIdleUpkeep } from "../harness/measure.ts";
+import { sizeSuite, waitForHealth, waitForIdleUpkeep } from "../harness/measure.ts";
 import { printProgress } from "../harness/options.ts";
 import { assertSourceMovesOnce } from "../harness/transfers.ts";
 
@@ -71,14 +73,13 @@ async function measureGapSeconds(
   return silenceSeconds;
 }
 
-// With this order, no comparison has a survivor that still holds the fill's long WAL.
 const losses = [
-  ["lost-all", loseAll],
   ["lost-majority", loseMajority],
+  ["lost-all", loseAll],
 ] as const;
 
 export function addLostVolumeCases(): void {
-  for (const [name, act] of losses.toReversed()) {
+  for (const [name, act] of losses) {
     sizeSuite.step(name, async (context) => {
       const cluster = await provideCluster("dev");
       await assertSourceMovesOnce(() =>
@@ -88,30 +89,51 @@ export function addLostVolumeCases(): void {
   }
 }
 
+/** The write gap of an operator's restore of 100 MiB to a backup. */
+async function measureRestoreGapSeconds(cluster: Cluster, name: string): Promise<number> {
+  const runCommand = async (...args: string[]): Promise<string> =>
+    (await must("etcd-cluster", args, { env: cluster.environment, timeoutSeconds: 900 })).stdout;
+  const keys = await fillDatabase(cluster, 100 / 1024);
+  const backup = await runCommand("backup", "create");
+  await waitForIdleUpkeep(await cluster.members());
+  const writer = await cluster.writer(`${suitePrefix}writer/${Date.now()}/`, 3);
+  try {
+    await waitForHealth(writer);
+    const [startedAt, from] = [Date.now(), now()];
+    await runCommand("restore", "--copy", backup, "--confirm", "etcd-size");
+    await writer.stop();
+    printProgress(`${name}: each step's time: ${await saveJournals(cluster, name, startedAt)}`);
+    assert.equal(await countKeys(cluster, fillPrefix), keys);
+    return resumption(writer.journal.read(), from).silenceMs / 1000;
+  } finally {
+    await writer.end();
+  }
+}
+
+/** Both agents meet the same states: in each, the survivor's WAL still holds the whole fill. */
 export function addBaselineCase(): void {
   sizeSuite.step("lost-compared", async (context) => {
-    if (baselineBundle === undefined) {
-      context.skip("needs BASELINE=<checkout>");
-      return;
-    }
     const cluster = await provideCluster("dev");
-    const measureBoth = async (suffix: string): Promise<number[]> => {
-      const gaps: number[] = [];
-      for (const [name, act] of losses) {
-        const loss = { name: name + suffix, act, gibibytes: 0.9 };
-        gaps.push(await measureGapSeconds(cluster, context, loss));
-      }
+    const measureAll = async (agent: string): Promise<Record<string, number>> => {
+      const lose = (gibibytes: number): Promise<number> =>
+        measureGapSeconds(cluster, context, {
+          name: `lost-${gibibytes}-${agent}`,
+          act: loseMajority,
+          gibibytes,
+        });
+      const gaps = {
+        "a restore of 100 MiB": await measureRestoreGapSeconds(cluster, `restore-${agent}`),
+        "two volumes, empty": await lose(0),
+        "two volumes, 0.9 GiB": await lose(0.9),
+      };
+      printProgress(`${agent}: writes stopped for ${JSON.stringify(gaps)} s`);
       return gaps;
     };
-    const own = await measureBoth("");
-    await measureBaselineAgent(cluster, async () => {
-      const runs = [await measureBoth("-baseline-1"), await measureBoth("-baseline-2")];
-      for (const [at, [name]] of losses.entries()) {
-        const better = Math.min(...runs.map((gaps) => gaps[at] ?? NaN));
-        const share = (own[at] ?? NaN) / better;
-        printProgress(`${name}: ${share.toFixed(2)} of the baseline's better gap`);
-      }
-    });
+    const own = await measureAll("own");
+    const baseline = await measureBaselineAgent(cluster, () => measureAll("baseline"));
+    for (const [name, seconds] of Object.entries(baseline ?? {})) {
+      printProgress(`${name}: ${((own[name] ?? NaN) / seconds).toFixed(2)} of the baseline's gap`);
+    }
   });
 }
 
