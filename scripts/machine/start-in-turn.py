@@ -9,6 +9,7 @@ import socket
 import ssl
 import time
 from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 from urllib.parse import urlsplit
 
 # Seconds to wait for each member before this one whose port is closed: it may be about to open it.
@@ -38,6 +39,16 @@ def state_of(url, tls):
         return "serving"
 
 
+def take_predecessors(own, peers):
+    """At the first start on restored data, these are the members that were ready earlier, which the agent has noted. Otherwise names decide."""
+    note = Path(os.environ["ETCD_DATA_DIR"], "etcd-cluster.starts-after")
+    if not note.exists():
+        return [name for name in peers if name < own]
+    names = note.read_text().split()
+    note.unlink()
+    return [name for name in peers if name in names]
+
+
 def main():
     # Without data there is no check.
     if not os.path.isdir(os.path.join(os.environ["ETCD_DATA_DIR"], "member", "wal")):
@@ -45,7 +56,7 @@ def main():
     own = os.environ["ETCD_NAME"]
     peers = dict(each.split("=", 1) for each in os.environ["ETCD_INITIAL_CLUSTER"].split(","))
     peers.pop(own, None)
-    before = [name for name in peers if name < own]
+    before = take_predecessors(own, peers)
     # Only whether a peer answers is of interest, not who it is. The certificate keeps a warning out of its log.
     tls = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     tls.check_hostname = False

@@ -45,6 +45,7 @@ import { getRoster, unreadRecord, type RecordReadResult } from "../cluster/recor
 import type { VolumeContents } from "../cluster/volumeMarker.ts";
 import type { AgentFacts, OwnMemberFacts } from "../decisions/facts.ts";
 import { isEtcdRunning } from "../decisions/member/liveFacts.ts";
+import { isRestoreRequested } from "../decisions/recovery/operatorRestore.ts";
 import { RecoveryCache } from "../recovery/context.ts";
 import { RollCallObserver, unreadRollCall } from "../recovery/observe.ts";
 import { LastGoodRecordKeeper } from "./goodRecord.ts";
@@ -215,6 +216,10 @@ export class FactGatherer {
       unreadable: [...this.processState.unreadable],
       generationWithoutSource: this.processState.generationWithoutSource,
       log: this.#log,
+      isStopping:
+        record.kind === "present" &&
+        record.record.phase === "rollCall" &&
+        isRestoreRequested(restoreRequest, record.record),
     });
     this.#hadQuorum = running && live.facts.quorum;
     // An ordinary round may start etcd without the bucket too.

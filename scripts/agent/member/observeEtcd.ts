@@ -5,6 +5,7 @@ import { readAgentTls, EtcdEndpoint } from "../adapters/etcd/client.ts";
 import { readLastGoodRecord } from "../adapters/machine/goodRecord.ts";
 import { describeError, logLine } from "../adapters/os/log.ts";
 import type { EtcdServiceStatus } from "../adapters/os/systemd.ts";
+import { startDeadline } from "../adapters/os/timeout.ts";
 import type { CachedWalFacts } from "../adapters/volume/corruption.ts";
 import type { MemberList, MemberStatus } from "../cluster/memberList.ts";
 import { getRoster, type RecordReadResult } from "../cluster/record.ts";
@@ -27,6 +28,9 @@ import { isEtcdReady } from "../adapters/etcd/metrics.ts";
 
 const localEtcdTimeoutMs = 3000;
 
+/** The other members are stopping, so a member list that needs them may never come. */
+const stoppingListTimeoutSeconds = 0.3;
+
 /** What a round knows before it queries etcd. */
 export interface EtcdQueryContext {
   readonly config: MemberConfig;
@@ -42,6 +46,8 @@ export interface EtcdQueryContext {
   /** Whether etcd runs with the approved settings, or is starting with them. */
   readonly running: boolean;
   readonly log: CachedWalFacts;
+  /** Set in the roll call of an operator's restore, for which etcd stops with or without a quorum. */
+  readonly isStopping?: boolean;
 }
 
 /** What querying etcd has found. */
@@ -76,7 +82,7 @@ export class EtcdObserver {
     const { config, volumeId, unreadable, record, service, running, disk } = context;
     const { member } = config;
     const isReady = service.state === "active";
-    const { status, list, servesReads } = running && isReady ? await this.#askOwn(config) : {};
+    const { status, list, servesReads } = running && isReady ? await this.#askOwn(context) : {};
     const roster = getRoster(config, record);
     const local: LocalObservation = {
       self: { member, volumeId, generationWithoutSource: context.generationWithoutSource },
@@ -138,14 +144,20 @@ export class EtcdObserver {
     };
   }
 
-  async #askOwn(
-    config: MemberConfig,
-  ): Promise<{ status?: MemberStatus; list?: MemberList; servesReads?: boolean }> {
+  async #askOwn({
+    config,
+    isStopping = false,
+  }: EtcdQueryContext): Promise<{
+    status?: MemberStatus;
+    list?: MemberList;
+    servesReads?: boolean;
+  }> {
     try {
       this.#own ??= new EtcdEndpoint(config.address, await readAgentTls(), localEtcdTimeoutMs);
       const status = await this.#own.status();
       // Without a leader there is no quorum, and a read would only time out.
-      const list = status.leader === undefined ? undefined : await this.#ownList(this.#own);
+      const list =
+        status.leader === undefined ? undefined : await this.#ownList(this.#own, isStopping);
       return { status, ...(list === undefined ? {} : { list }) };
     } catch (error) {
       logLine(`etcd runs but does not answer: ${describeError(error)}`);
@@ -156,9 +168,10 @@ export class EtcdObserver {
     }
   }
 
-  async #ownList(own: EtcdEndpoint): Promise<MemberList | undefined> {
+  async #ownList(own: EtcdEndpoint, isStopping: boolean): Promise<MemberList | undefined> {
     try {
-      return await own.memberList();
+      const list = own.memberList();
+      return await (isStopping ? startDeadline(stoppingListTimeoutSeconds)(list) : list);
     } catch {
       return undefined;
     }

@@ -75,6 +75,12 @@ export async function restoreMemberData(
   await withFailpoints("restore:marker", () =>
     writeFileDurably(joinPath(paths.restoring, "etcd-cluster.json"), `${JSON.stringify(marker)}\n`),
   );
+  // start-in-turn.py reads this as etcd's user, and lets these members start first.
+  await writeFileDurably(
+    joinPath(paths.restoring, "etcd-cluster.starts-after"),
+    `${joined.joined.join(" ")}\n`,
+    { mode: 0o644 },
+  );
   await withFailpoints("restore:rename", async () => {
     // The rename fails unless the target is missing or an empty folder.
     await rmdir(paths.data).catch(() => undefined);

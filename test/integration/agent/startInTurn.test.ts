@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { mkdirSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -41,4 +41,20 @@ test("a member waits for a peer that completes TLS handshakes but does not answe
     },
   });
   assert.ok(answers > 0, `it went on after ${probes} requests without an answer`);
+});
+
+test("on restored data, a member waits once for those that were ready before it, whatever their names", async (t) => {
+  const folder = mkdtempSync(join(tmpdir(), "etcd-turn-"));
+  t.after(() => rmSync(folder, { recursive: true }));
+  const note = join(folder, "etcd-cluster.starts-after");
+  writeFileSync(note, "m2 m3\n");
+  const script = `import runpy, sys
+take = runpy.run_path(sys.argv[1])["take_predecessors"]
+print(take("m2", ["m1", "m3"]), take("m2", ["m1", "m3"]))`;
+  const program = join(repositoryRoot, "scripts/machine/start-in-turn.py");
+  const { stdout } = await execa("python3", ["-I", "-S", "-c", script, program], {
+    env: { ETCD_DATA_DIR: folder },
+  });
+  assert.equal(stdout, "['m3'] ['m1']");
+  assert.equal(existsSync(note), false);
 });

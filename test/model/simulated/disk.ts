@@ -86,6 +86,8 @@ export function writeFileDurably(path: string, content: string): Promise<void> {
     case "etcd-cluster.json":
       folder.marker = JSON.parse(content) as VolumeMarker;
       return done(undefined);
+    case "etcd-cluster.starts-after":
+      return done(undefined);
     default:
       throw new Error(`the model has no ${path}`);
   }
