@@ -100,8 +100,8 @@ function* oneRound(agent: Agent): Program {
   dropIntent(agent);
   if (yield* tryStartFromDisks(agent)) return;
   const { facts, etag } = yield* gather(agent);
-  yield* advanceEarlyWork(agent, facts);
   const action = world.rules.nextAction(facts);
+  yield* advanceEarlyWork(agent, facts, action);
   machine.decision = action;
   if (action.kind === "wait") {
     world.waits.add(action.name);

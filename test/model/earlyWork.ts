@@ -1,7 +1,7 @@
 /** Runs the agent's work ahead of a roll call on a simulated machine. */
 
 import type { Machine } from "../../scripts/agent/adapters/machine/desiredState.ts";
-import type { AgentFacts } from "../../scripts/agent/decisions/facts.ts";
+import type { AgentAction, AgentFacts } from "../../scripts/agent/decisions/facts.ts";
 import {
   isMajorityLost,
   planEarlyWork,
@@ -19,9 +19,13 @@ import { buildPrefetchedPath } from "./simulated/earlySource.ts";
 import type { Steps } from "./store.ts";
 import type { Program } from "./world.ts";
 
-export function* advanceEarlyWork(agent: Agent, facts: AgentFacts): Steps<void> {
+export function* advanceEarlyWork(
+  agent: Agent,
+  facts: AgentFacts,
+  action: AgentAction,
+): Steps<void> {
   const { world, machine } = agent;
-  const work = planEarlyWork(facts);
+  const work = planEarlyWork(facts, action);
   if (work === "discard" && world.rules.order.discardEarly) {
     yield* perform(agent, undefined, () => discardEarlySource(facts.record));
   }

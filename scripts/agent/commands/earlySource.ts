@@ -16,16 +16,16 @@ const copyRetryPolicy = {
   isTransient: (error: unknown): boolean => error instanceof DataChangedError,
 };
 
+async function prepareIfRoom(folder: string): Promise<void> {
+  const machine = await loadMachineIdentity();
+  const quotaBytes = getQuotaBytes((await loadCachedApprovedState(machine)).config);
+  // A snapshot and its test restore must leave room for an etcd whose quorum returns.
+  await assertFreeSpace({ dbBytes: await readFileSize(paths.database), quotaBytes, copies: 2 });
+  await prepareEarlySource(machine, folder);
+}
+
 export async function runEarlySourceCommand(): Promise<object> {
-  const prepare = async (): Promise<void> => {
-    const machine = await loadMachineIdentity();
-    const quotaBytes = getQuotaBytes((await loadCachedApprovedState(machine)).config);
-    // A snapshot and its test restore must leave room for an etcd whose quorum returns.
-    await assertFreeSpace({ dbBytes: await readFileSize(paths.database), quotaBytes, copies: 2 });
-    await withRetries(copyRetryPolicy, () =>
-      withWorkFolder("early-source", (folder) => prepareEarlySource(machine, folder)),
-    );
-  };
-  await withLock(prepare, 0, paths.earlySourceLock);
+  const prepare = (): Promise<void> => withWorkFolder("early-source", prepareIfRoom);
+  await withLock(() => withRetries(copyRetryPolicy, prepare), 0, paths.earlySourceLock);
   return {};
 }

@@ -7,7 +7,7 @@ import { prefetchSource, removePrefetchedSources } from "../adapters/machine/pre
 import { createDedupingLogger, describeError, logLine } from "../adapters/os/log.ts";
 import { listMembersWithLostVolume } from "../adapters/volume/ec2Volumes.ts";
 import type { ClusterRecord } from "../cluster/record.ts";
-import type { AgentFacts } from "../decisions/facts.ts";
+import type { AgentAction, AgentFacts } from "../decisions/facts.ts";
 import {
   isMajorityLost,
   planEarlyWork,
@@ -20,7 +20,7 @@ import { readSourceHash } from "../recovery/source.ts";
 const firstPollDelayMs = 1500;
 
 /** The pause between two questions to EC2, or two listings of the sources. */
-const choosePollPauseMs = (polls: number): number => (polls < 240 ? 500 : 10_000);
+const choosePollPauseMs = (polls: number): number => (polls < 120 ? 1000 : 10_000);
 
 /** What is known since the quorum was last seen. */
 interface Outage {
@@ -41,8 +41,8 @@ export class EarlyWorker {
   }
 
   /** Runs in every round. A failure is only logged, because a recovery needs none of this. */
-  async advance(facts: AgentFacts): Promise<void> {
-    const work = planEarlyWork(facts);
+  async advance(facts: AgentFacts, action: AgentAction): Promise<void> {
+    const work = planEarlyWork(facts, action);
     if (work === "discard") {
       this.#outage = undefined;
       await Promise.all([discardEarlySource(facts.record), removePrefetchedSources()]).catch(

@@ -169,8 +169,8 @@ class MemberAgent {
     await noteResourceLosses(facts);
     const savedCommitIndex = await this.#keep(gathered);
     await recordObservedEvents(gathered);
-    await this.#early.advance(facts);
     const action = nextAction(facts);
+    await this.#early.advance(facts, action);
     if (action.kind === "idle") {
       await publishIdleState(gathered);
       await this.#sayReached(gathered, savedCommitIndex);

@@ -14,7 +14,7 @@ import {
 } from "../adapters/machine/earlySource.ts";
 import { runRecoveryStep } from "../adapters/machine/recoveryStep.ts";
 import { withFailpoints } from "../adapters/os/failpoint.ts";
-import { logLine } from "../adapters/os/log.ts";
+import { describeError, logLine } from "../adapters/os/log.ts";
 import { paths } from "../adapters/os/paths.ts";
 import { readVolumeMarker } from "../adapters/volume/filesystem.ts";
 import { removeUnclaimedSource } from "../adapters/volume/stagedSource.ts";
@@ -67,10 +67,13 @@ export async function confirmEarlySource(
   if (early === undefined || !isChosenCopy(early, chosen, record, facts)) return undefined;
   const { key, sha256, rank, revision } = early;
   const reached = { ...rank, revision: early.etcdRevision };
+  const logUnreadable = (error: unknown): void => {
+    logLine(`cannot read the source that was prepared early: ${describeError(error)}`);
+  };
   const isUsable =
     !existsSync(paths.wrongKeys) &&
     Date.now() - early.uploadedAt < maxPreparedSourceAgeMs &&
-    (await bucket.probe(key)) === "readable" &&
+    (await bucket.probe(key).catch(logUnreadable)) === "readable" &&
     (await checkSurvivorAgainstArchive(bucket, facts.roll.backups, reached, folder)) === undefined;
   if (!isUsable) return undefined;
   logLine("the source that was prepared early is the copy that the roll call chose");

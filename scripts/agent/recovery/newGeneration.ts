@@ -7,7 +7,7 @@ import { join } from "node:path";
 
 import { keepLossNotice, putLossNotice } from "../adapters/aws/lossNoticeStore.ts";
 import { BadObjectError } from "../adapters/aws/objectStore.ts";
-import { stopEarlySource } from "../adapters/machine/earlySource.ts";
+import { forgetEarlySource, stopEarlySource } from "../adapters/machine/earlySource.ts";
 import { recordEvent } from "../adapters/machine/eventSpool.ts";
 import { withFailpoints } from "../adapters/os/failpoint.ts";
 import { logLine } from "../adapters/os/log.ts";
@@ -143,6 +143,7 @@ async function prepareGenerationSource(
     if (early !== undefined) return { ...early, bumped: addRevisionBump(early, record, roll, now) };
     // The work of an earlier attempt takes space that this one needs.
     await stopEarlySource();
+    await forgetEarlySource();
     await removeStagedSource();
     try {
       const verified =

@@ -37,15 +37,18 @@ export function hasEarlySourceStarted(): boolean {
   return existsSync(paths.earlySource);
 }
 
-/** The process has a unit, so that it can be stopped with its programs. It logs as the agent. */
+/** The process has a unit, so that it can be stopped with its programs. */
 export async function startEarlySource(): Promise<void> {
   await writeFileDurably(paths.earlySource, "null\n");
   const flags = [`--unit=${unit}`, "--quiet", "--collect", "--pipe"];
   // It is killed before etcd when memory is short.
   const properties = ["--property=OOMScoreAdjust=500", "--property=KillSignal=SIGKILL"];
-  spawn("systemd-run", [...flags, ...properties, paths.launcher, "early-source"], {
-    stdio: ["ignore", "ignore", "inherit"],
-  }).on("error", (error) => {
+  const child = spawn("systemd-run", [...flags, ...properties, paths.launcher, "early-source"], {
+    stdio: ["ignore", "ignore", "pipe"],
+  });
+  // The journal would file lines that the process writes itself under its own unit.
+  child.stderr.pipe(process.stderr, { end: false });
+  child.on("error", (error) => {
     logLine(`cannot prepare a source early: ${describeError(error)}`);
   });
 }
@@ -74,7 +77,7 @@ export async function stopEarlySource(): Promise<void> {
   await removeWorkFolder("early-source");
 }
 
-/** Lets the next outage start another preparation. */
+/** Allows another preparation. A source that is staged from now on is not discarded as an early one. */
 export async function forgetEarlySource(): Promise<void> {
   await rm(paths.earlySource, { force: true });
 }

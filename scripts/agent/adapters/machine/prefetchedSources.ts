@@ -35,8 +35,8 @@ export async function prefetchSource(
 
 /** The file with this hash; undefined if it was not prefetched. */
 export async function findPrefetchedSource(sha256: string): Promise<string | undefined> {
-  await Promise.allSettled([downloads.get(sha256)]);
   const file = join(paths.prefetched, sha256);
+  if (!existsSync(file)) await Promise.allSettled([downloads.get(sha256)]);
   return existsSync(file) ? file : undefined;
 }
 

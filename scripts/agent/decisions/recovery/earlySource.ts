@@ -7,20 +7,23 @@ import { compareLogPositions, type LogPosition } from "../../cluster/logPosition
 import { isCopyIntact } from "../../cluster/memberReports.ts";
 import { quorumSize, type ClusterRecord } from "../../cluster/record.ts";
 import type { DatedObject } from "../backup/copyExpiry.ts";
-import type { AgentFacts, GenerationSource } from "../facts.ts";
+import type { AgentAction, AgentFacts, GenerationSource } from "../facts.ts";
 
 /** `prepare` and `prefetch` are carried out only if `isMajorityLost` holds too. */
 export type EarlyWork = "prepare" | "prefetch" | "discard" | "none";
 
-export function planEarlyWork({ self, disk, record: view, live }: AgentFacts): EarlyWork {
+export function planEarlyWork(
+  { self, disk, record: view, live }: AgentFacts,
+  action: AgentAction,
+): EarlyWork {
   if (live.quorum) return "discard";
   if (view.kind !== "present" || self.recovery === "manual") return "none";
   const { record } = view;
   if (disk.kind === "data" && disk.marker.generation < record.generation) return "discard";
-  if (!record.formed || self.restoreRequest !== undefined) return "none";
-  if (disk.kind !== "data") return disk.kind === "unknown" ? "none" : "prefetch";
+  if (action.kind === "refuse" || !record.formed || self.restoreRequest) return "none";
+  if (disk.kind !== "data") return "prefetch";
   const isIntact = disk.damage === undefined && live.mismatch === undefined;
-  return isIntact && record.phase === "open" ? "prepare" : "none";
+  return isIntact && action.kind === "wait" && action.name === "quorum" ? "prepare" : "none";
 }
 
 /** Whether the roster has too few volumes left for a quorum to return. */

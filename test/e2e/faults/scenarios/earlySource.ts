@@ -22,6 +22,8 @@ import { destroyAllBut, recoverySeconds } from "./recovery.ts";
 
 const confirmed = /prepared early is the copy that the roll call chose/;
 
+const listTransfers = (log: string) => log.match(/\w+ing the data(?= took)/g);
+
 async function splitMembers(cluster: Cluster) {
   const [survivor = assert.fail(), ...others] = await cluster.members();
   return { survivor, others };
@@ -90,9 +92,8 @@ export function earlySourceScenarios(): void {
       for (const { name } of cluster.declared) {
         const log = await readAgentLog(cluster, name, startedAt);
         const isSurvivor = name === result.notes["survivor"];
-        const transfers = log.match(/\w+ the data(?= took)/g);
         const expected = isSurvivor ? "uploading the data" : "prefetching the data";
-        assert.deepEqual(transfers, [expected, "restoring the data"], log);
+        assert.deepEqual(listTransfers(log), [expected, "restoring the data"], log);
         assert.equal(confirmed.test(log), isSurvivor, log);
       }
     },
@@ -159,16 +160,17 @@ export function earlySourceScenarios(): void {
     then: "nothing is prepared early, and the source is made after the roll call",
     clusters: 2,
     act: async (stage) => {
-      const { survivor, others } = await splitMembers(stage.cluster);
+      const { leader: survivor, followers: others } = await stage.cluster.roles();
       const bytes = `$(($(stat -f -c "%a * %S - ${900 * 2 ** 20}" /var/lib/etcd)))`;
       await on(survivor, ["sh", "-c", `fallocate -l ${bytes} /var/lib/etcd/upkeep/filler`]);
       return destroyAllBut(stage, survivor, others);
     },
-    check: async ({ cluster }) => {
-      await on(await memberNow(cluster, "m1"), ["rm", "/var/lib/etcd/upkeep/filler"]);
-      const log = await readAgentLog(cluster, "m1", startedAt);
+    check: async ({ cluster }, { result }) => {
+      const name = String(result.notes["survivor"]);
+      await on(await memberNow(cluster, name), ["rm", "/var/lib/etcd/upkeep/filler"]);
+      const log = await readAgentLog(cluster, name, startedAt);
       assert.match(log, /the data volume has \d+ MiB free and needs/);
-      assert.doesNotMatch(log, confirmed);
+      assert.deepEqual(listTransfers(log), ["uploading the data"], log);
     },
   });
 

@@ -42,7 +42,12 @@ async function confirm({ hoursAgo = 0, object = "readable", hasWrongKeys = false
     uploadedAt,
   });
   const context = {
-    machine: { bucket: { probe: () => Promise.resolve(object) } },
+    machine: {
+      bucket: {
+        probe: () =>
+          object === "denied" ? Promise.reject(new Error("403")) : Promise.resolve(object),
+      },
+    },
     facts: facts({ roll: { ...roll, attestations: [attestation("m1", holding("m1"))] } }),
   };
   return confirmEarlySource(context as never, record(), { kind: "own", rank }, root);
@@ -60,7 +65,7 @@ it("is not used if the log archive has another revision", async () => {
   expect(await confirm()).toBeUndefined();
 });
 
-it.each([{ hoursAgo: 12 }, { object: "missing" }, { object: "archived" }, { hasWrongKeys: true }])(
+it.each([{ hoursAgo: 12 }, { object: "missing" }, { object: "denied" }, { hasWrongKeys: true }])(
   "is not used with %j",
   async (trouble) => {
     expect(await confirm(trouble)).toBeUndefined();

@@ -1,6 +1,7 @@
 /** Tests the decisions about work that precedes a roll call. */
 
 import type { AgentFacts } from "../../../../../scripts/agent/decisions/facts.ts";
+import { nextAction } from "../../../../../scripts/agent/decisions/member/nextAction.ts";
 import {
   isChosenCopy,
   isMajorityLost,
@@ -16,6 +17,7 @@ import {
   marker,
   present,
   record,
+  report,
   roll,
   unreachable,
   volumes,
@@ -29,7 +31,11 @@ const inRollCall = present({ phase: "rollCall", epoch: 2 });
 it.each<[string, Partial<AgentFacts>, string]>([
   ["a survivor without a quorum", {}, "prepare"],
   ["a survivor in a roll call", { record: inRollCall }, "none"],
-  ["a survivor with damaged data", { disk: damaged }, "none"],
+  [
+    "a survivor with damaged data",
+    { disk: damaged, roll: { ...roll, reports: [report("m1", "damaged")] } },
+    "none",
+  ],
   ["a survivor without the record", { record: unreachable }, "none"],
   ["a survivor whose quorum is back", { live: { ...live, quorum: true } }, "discard"],
   ["a survivor in the next generation", { record: present({ generation: 2 }) }, "discard"],
@@ -46,9 +52,15 @@ it.each<[string, Partial<AgentFacts>, string]>([
     { disk: { kind: "blank", formatted: false, setAside: [] }, record: inRollCall },
     "prefetch",
   ],
+  [
+    "a member with another cluster's data",
+    { disk: { kind: "data", marker: marker({ clusterUid: "x" }) } },
+    "none",
+  ],
   ["a member with a foreign volume", { disk: { kind: "unknown", reason: "xfs" } }, "none"],
 ])("plans for %s", (_, changes, work) => {
-  expect(planEarlyWork(facts(changes))).toBe(work);
+  const found = facts({ live: { ...live, running: true }, ...changes });
+  expect(planEarlyWork(found, nextAction(found))).toBe(work);
 });
 
 it("counts a majority as lost from two of three volumes", () => {
