@@ -345,15 +345,24 @@ await forEachMinor((version, programs) => {
   const revisionsFrom = (first: number): number[] =>
     Array.from({ length: Math.max(...seen.keys()) - first + 1 }, (_, place) => first + place);
 
-  it("lists every revision once, also past a damaged backup, and says that it knows nothing before the first backup", async (t) => {
+  it("lists every revision once, also past a damaged backup, and misses nothing before the first write", async (t) => {
     const [first, second] = backups;
     assert.ok(first !== undefined && second !== undefined);
     const bytes = s3.objects.get(second.key) ?? Buffer.of();
     t.after(() => s3.objects.set(second.key, bytes));
     s3.objects.set(second.key, Buffer.from("damaged"));
+    assert.deepEqual(await listed(0), { revisions: revisionsFrom(2), missing: [] });
+  });
+
+  it("says that it knows nothing before the oldest backup, if that has keys", async (t) => {
+    const [first, second] = backups;
+    assert.ok(first !== undefined && second !== undefined);
+    const bytes = s3.objects.get(first.key) ?? Buffer.of();
+    t.after(() => s3.objects.set(first.key, bytes));
+    s3.objects.delete(first.key);
     assert.deepEqual(await listed(0), {
-      revisions: revisionsFrom(first.revision + 1),
-      missing: [{ from: 0, to: first.takenAt + 1000 }],
+      revisions: revisionsFrom(second.revision + 1),
+      missing: [{ from: 0, to: second.takenAt + 1000 }],
     });
   });
 
