@@ -1,6 +1,6 @@
 /**
  * The commands `history`, `moment` and `keys`. They read the log archive on this machine, and ask
- * its etcd for nothing but its status, a count of keys and a snapshot.
+ * its etcd for nothing but its status, single keys, a count of keys and a snapshot.
  */
 
 import type { KeySelection } from "../../../components/contract/api/keySelection.ts";
@@ -14,6 +14,7 @@ import type { MemberConfig } from "../../../components/contract/stored/memberCon
 import { NonRetryableError } from "../../../components/contract/util/retry.ts";
 import { requireClusterRecord } from "../adapters/aws/recordStore.ts";
 import { withEtcdClient } from "../adapters/etcd/client.ts";
+import { createLiveRevisions } from "../adapters/etcd/liveRevisions.ts";
 import { saveSnapshotUnlessDefragmenting } from "../adapters/etcd/snapshot.ts";
 import { loadApprovedState, loadMachineIdentity } from "../adapters/machine/desiredState.ts";
 import { getQuotaBytes } from "../adapters/machine/etcdEnvironment.ts";
@@ -53,9 +54,10 @@ export async function runHistoryCommand(request: HistoryRequest): Promise<Histor
   const { config } = await loadApprovedState(await loadMachineIdentity());
   // Allow the log archive to lag as much as the alarm journal-old does.
   const dueAt = Date.now() - 1000 * ((config.backup.journalSeconds ?? 0) + 60);
-  return withLogArchive((bucket, cluster, workDir) => {
+  return withLogArchive(async (bucket, cluster, workDir) => {
     const live = workDir.liveReading && { revision: workDir.liveReading.min, dueAt };
-    return listKeyChanges(bucket, cluster, { ...request, live }, workDir);
+    const liveRevisions = await findLiveRevisions(config);
+    return listKeyChanges(bucket, cluster, { ...request, live }, { ...workDir, liveRevisions });
   });
 }
 
@@ -137,25 +139,33 @@ async function withLogArchive<T>(
   );
 }
 
+const getUploadSeconds = ({ backup }: MemberConfig): number => (backup.journalSeconds ?? 0) + 5;
+
+const assertRoomForSnapshot = (config: MemberConfig, dbBytes: number): Promise<void> =>
+  assertFreeSpace({ dbBytes, quotaBytes: getQuotaBytes(config), copies: 1 });
+
+/** This machine's etcd, if it has a leader. It may be the leader: etcd itself has little to do. */
+async function findLiveRevisions(config: MemberConfig): Promise<HistoryWorkDir["liveRevisions"]> {
+  if ((await queryLiveStatus(config))?.leader === undefined) return undefined;
+  const live = createLiveRevisions(config.address, (bytes) => assertRoomForSnapshot(config, bytes));
+  return { ...live, uploadSeconds: getUploadSeconds(config) };
+}
+
 /** This machine's etcd, if it is a follower: a snapshot of the leader could slow the writes. */
 async function findLiveDatabase(config: MemberConfig): Promise<LiveDatabase | undefined> {
-  const { address, backup } = config;
+  const { address } = config;
   const status = await queryLiveStatus(config);
   if (status?.leader === undefined || status.leader === status.id) return undefined;
   return {
     index: Number(status.raftAppliedIndex),
-    uploadSeconds: (backup.journalSeconds ?? 0) + 5,
+    uploadSeconds: getUploadSeconds(config),
     hasRevision: async (revision) =>
       withEtcdClient(address, 10_000, (etcd) => etcd.keyCount(BigInt(revision))).then(
         () => true,
         () => false,
       ),
     saveSnapshot: async (file) => {
-      await assertFreeSpace({
-        dbBytes: status.dbSizeBytes,
-        quotaBytes: getQuotaBytes(config),
-        copies: 1,
-      });
+      await assertRoomForSnapshot(config, status.dbSizeBytes);
       await withEtcdClient(address, 5000, (etcd) => etcd.linearizableRead());
       await saveSnapshotUnlessDefragmenting(address, file);
     },

@@ -21,6 +21,7 @@ import { findGaplessLog } from "../cluster/logArchive.ts";
 import type { AttributedRevision } from "../cluster/keyHistory.ts";
 import { findEndOfNextUpload, listEntryTimes } from "./commitTimes.ts";
 import { fetchLaterDatabase, type HistoryWorkDir } from "./laterDatabase.ts";
+import { readPeriodFromEtcd } from "./livePeriod.ts";
 import { listLogWindow, type ClusterRoster } from "./logWindow.ts";
 import { withNewestUsableBackup, readHistory } from "./readHistory.ts";
 import type { RevisionHistory } from "./revisionHistory.ts";
@@ -137,9 +138,12 @@ export async function listKeyChanges(
           const times = listEntryTimes({ ...window, backups });
           const { index } = times.findLast(({ at }) => at <= periodEnd) ?? backup.rank;
           const upTo = Math.min(window.upTo, findEndOfNextUpload(window.backup, index));
-          const database = await fetchLaterDatabase(sources, { ...window, upTo });
+          const needed = { ...window, upTo, backups };
           const filter = { values: keeps, revisions, restart };
-          return readHistory(bucket, { ...window, upTo, backups }, workDir, filter, database);
+          const period = await readPeriodFromEtcd(sources, needed, since, filter);
+          if (period !== undefined) return period;
+          const database = await fetchLaterDatabase(sources, needed);
+          return readHistory(bucket, needed, workDir, filter, database);
         }
         const isPartial = window.hasMore || gap !== undefined;
         const { rank, revision } = backup;

@@ -7,16 +7,16 @@ import { rm } from "node:fs/promises";
 import { join } from "node:path";
 
 import { verboseLinePrefix } from "../../../components/contract/stored/events.ts";
-import { isOperationalError, withRetries } from "../../../components/contract/util/retry.ts";
 import type { Bucket } from "../adapters/aws/s3.ts";
 import { BboltReader } from "../adapters/datadir/bbolt.ts";
 import { readCompaction, readDatabase } from "../adapters/datadir/database.ts";
+import type { LiveRevisions } from "../adapters/etcd/liveRevisions.ts";
 import { describeError } from "../adapters/os/log.ts";
 import type { ReplayWorkDir } from "../archive/replay.ts";
 import type { BackupInfo } from "../cluster/backupKey.ts";
 import { findGaplessLog, sumArchivedLogBytes } from "../cluster/logArchive.ts";
 import type { RevisionReading } from "../cluster/revisionReadings.ts";
-import { listLogWindow, type ClusterRoster, type LogWindow } from "./logWindow.ts";
+import { waitForLogWindow, type ClusterRoster, type LogWindow } from "./logWindow.ts";
 
 /** The running etcd of a follower. */
 export interface LiveDatabase {
@@ -32,6 +32,8 @@ export interface LiveDatabase {
 
 export interface HistoryWorkDir extends ReplayWorkDir {
   readonly live?: LiveDatabase | undefined;
+  /** This machine's etcd, as a source of only the revisions that are needed. */
+  readonly liveRevisions?: (LiveRevisions & Pick<LiveDatabase, "uploadSeconds">) | undefined;
   /** The revision of this machine's etcd when the command began, and its data's generation. */
   readonly liveReading?: (RevisionReading & { readonly generation: number }) | undefined;
   /** A shorter log is replayed, which is as fast as getting another database. */
@@ -60,7 +62,7 @@ export interface LaterDatabase {
 const defaultMinLogBytes = 2 * 2 ** 20;
 
 /** Replaying an entry takes about as long as matching this many with a database's revisions. */
-const replayCostInEntries = 3;
+export const replayCostInEntries = 3;
 
 /**
  * Fetches the oldest database that covers a window; undefined if a replay is the better way.
@@ -103,15 +105,7 @@ export async function fetchLaterDatabase(
     if (compactRevision >= useless) throw new Error("it is compacted");
     // etcd may not have saved the index of its last entries, if they changed nothing.
     const last = Math.max(end, Number(consistentIndex));
-    const listWholeLog = async (): Promise<LogWindow> => {
-      const listed = await listLogWindow(bucket, cluster, backup, last);
-      if (findGaplessLog(backup.rank, listed.backup.journal).end.index >= last) return listed;
-      throw new Error(`the log archive does not reach its entry ${last}`);
-    };
-    const window = await withRetries(
-      { timeoutSeconds: live?.uploadSeconds ?? 0, isTransient: isOperationalError },
-      listWholeLog,
-    );
+    const window = await waitForLogWindow(bucket, cluster, backup, last, live?.uploadSeconds ?? 0);
     return { file, revision: Number(revision), compactRevision, window };
   } catch (error) {
     await discardLaterDatabase(file, workDir, error);

@@ -1,6 +1,7 @@
 /** Lists the part of the log archive that follows a backup. */
 
 import { allMemberNames } from "../../../components/contract/names/storage.ts";
+import { isOperationalError, withRetries } from "../../../components/contract/util/retry.ts";
 import type { Bucket } from "../adapters/aws/s3.ts";
 import { readReportedLeaders, listArchive, type ArchiveListing } from "../archive/list.ts";
 import type { LogArchiveObject } from "../cluster/archiveKey.ts";
@@ -112,4 +113,19 @@ export async function listLogWindow(
   const isPast = ({ first }: LogArchiveObject): boolean => first > upTo;
   const { objects, hasMore } = await listLeaderArchive(bucket, cluster, backup.rank, isPast);
   return { backup: { ...backup, journal: objects }, upTo, hasMore };
+}
+
+/** Lists the log up to a database's last entry, as soon as the log archive has all of it. */
+export async function waitForLogWindow(
+  bucket: Bucket,
+  cluster: ClusterRoster,
+  backup: BackupInfo,
+  last: number,
+  timeoutSeconds: number,
+): Promise<LogWindow> {
+  return withRetries({ timeoutSeconds, isTransient: isOperationalError }, async () => {
+    const listed = await listLogWindow(bucket, cluster, backup, last);
+    if (findGaplessLog(backup.rank, listed.backup.journal).end.index >= last) return listed;
+    throw new Error(`the log archive does not reach its entry ${last}`);
+  });
 }

@@ -30,7 +30,7 @@ import {
   type LaterDatabase,
 } from "./laterDatabase.ts";
 import { listBackupsInLog, type LogWindow } from "./logWindow.ts";
-import { ReplayCheck } from "./replayCheck.ts";
+import { ReplayCheck, type EntryRevision } from "./replayCheck.ts";
 import { replayHistory } from "./replayHistory.ts";
 import {
   createRequestParser,
@@ -67,10 +67,14 @@ export async function readHistory(
 }
 
 /** Starts a check with the readings that are not in the log: the backups', and the live one. */
-function createReplayCheck(window: LogWindow, { liveReading }: HistoryWorkDir): ReplayCheck {
-  const { rank, revision } = window.backup;
+export function createReplayCheck(
+  window: LogWindow,
+  { liveReading }: HistoryWorkDir,
+  start: EntryRevision = { index: window.backup.rank.index, revision: window.backup.revision },
+): ReplayCheck {
+  const { rank } = window.backup;
   const backups = listBackupsInLog(window);
-  const check = new ReplayCheck({ index: rank.index, revision });
+  const check = new ReplayCheck(start);
   for (const reading of listBackupReadings(backups, rank.generation)) check.addReading(reading);
   if (liveReading?.generation === rank.generation) check.addReading(liveReading);
   return check;
@@ -141,11 +145,13 @@ async function readWithLaterDatabase(
 /** An open later database, and what its revisions are checked with. */
 interface DatabaseSource {
   readonly window: LogWindow;
-  readonly later: LaterDatabase;
+  readonly later: Pick<LaterDatabase, "revision" | "window">;
   readonly bolt: BboltReader;
   readonly check: ReplayCheck;
   /** Set if the deletions are confirmed too. */
-  readonly deleted: DeletedKeyLeases | undefined;
+  readonly deleted?: DeletedKeyLeases | undefined;
+  /** Leases that keys had before the first revision that is read. */
+  readonly leases?: ReadonlyMap<string, bigint>;
 }
 
 /**
@@ -153,16 +159,16 @@ interface DatabaseSource {
  * database's last entry, the only one whose revision is known. Throws unless the revisions have no
  * gap, and the log has a request for each: the database is then damaged, or not from this log.
  */
-async function continueFromDatabase(
+export async function continueFromDatabase(
   bucket: Bucket,
-  before: RevisionHistory,
+  before: Pick<RevisionHistory, "revisions" | "lastRevision" | "end">,
   { folder, log, progress }: ReplayWorkDir,
   {
     values,
     revisions: keep = (all) => all,
     portionEntries = matchBatchLimits.entries,
   }: HistoryFilter,
-  { window, later, bolt, check, deleted }: DatabaseSource,
+  { window, later, bolt, check, deleted, leases }: DatabaseSource,
 ): Promise<RevisionHistory> {
   const { backup, upTo } = later.window;
   const listed = findGaplessLog(backup.rank, window.backup.journal).end;
@@ -181,7 +187,7 @@ async function continueFromDatabase(
     lastRevision = newest.revision;
   };
   let matched = lastRevision;
-  const stored = streamRevisionsAfter(bolt, lastRevision, values);
+  const stored = streamRevisionsAfter(bolt, lastRevision, values, leases);
   const confirm = (changes: RevisionChanges | undefined): RevisionChanges | undefined =>
     changes && deleted ? confirmDeletions(changes, deleted) : changes;
   let next = confirm((await stored.next()).value);
@@ -209,7 +215,7 @@ async function continueFromDatabase(
       addBatch(batch);
       if (Date.now() - reportedAt < progressIntervalMs) return;
       reportedAt = Date.now();
-      const start = backup.rank.index;
+      const start = before.end.index;
       progress?.(`${request.index - start} of ${upTo - start} entries of the log are read`);
     },
   };

@@ -100,6 +100,8 @@ export async function startArchivedCluster(version?: EtcdVersion) {
     pause: undefined as Promise<unknown> | undefined,
     /** Without readings of the revision, the log is as that of an earlier release. */
     storesReadings: true,
+    /** Whether an entry always seems to be unapplied, which makes each reading inexact. */
+    blursReadings: false,
     /** How often the upload has caught up with etcd. */
     rounds: 0,
   };
@@ -126,6 +128,7 @@ export async function startArchivedCluster(version?: EtcdVersion) {
     const ask = async () => {
       await uploader.pause;
       const now = await status();
+      if (uploader.blursReadings) now.raftIndex += 1n;
       // A reading of revision 0 is parsed as none.
       return uploader.storesReadings ? now : { ...now, raftIndex: 0n, revision: 0n };
     };
@@ -254,6 +257,9 @@ sys.exit(code)
     etcd,
     member,
     s3,
+    record,
+    /** Where and as whom the agent reaches etcd. */
+    listener: { address, ca: authority.certificate, client: operator },
     hasEarlierAgent: false,
     /** Whether the agent's own etcd answers it. */
     hasLiveReading: true,

@@ -86,6 +86,12 @@ export async function readLastKeyRevision(file: string): Promise<bigint> {
   return key === undefined ? 0n : parseRevisionKey(key);
 }
 
+/** Index of the last entry applied, from an open database. */
+export async function readConsistentIndex(bolt: BboltReader): Promise<bigint> {
+  const meta = await bolt.bucket("meta");
+  return (meta && (await readUint64Value(meta, "consistent_index"))) ?? 0n;
+}
+
 /** The revisions of the last compaction that has finished, and of the last that has begun. */
 export async function readCompaction(
   bolt: BboltReader,

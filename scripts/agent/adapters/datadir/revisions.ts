@@ -3,7 +3,8 @@
 import type { KeyTest } from "../../../../components/contract/api/keySelection.ts";
 import type { StoredKeyChange, RevisionChanges } from "../../cluster/keyHistory.ts";
 import { BboltReader, type BboltBucket } from "./bbolt.ts";
-import { parseRevisionKey } from "./database.ts";
+import { writeBboltDatabase, type BboltKeyValue } from "./bboltWriter.ts";
+import { parseRevisionKey, readCompaction } from "./database.ts";
 import { emptyBuffer, ProtobufReader } from "./wal/protobuf.ts";
 import { crc32c } from "./wal/crc32c.ts";
 import type { AgentResponse } from "../../../../components/contract/api/agentApi.ts";
@@ -31,14 +32,19 @@ export async function readRevisionsAfter(
 /** Limits the memory for the leases of recently written keys, which explain their deletion. */
 const maxRememberedLeases = 100_000;
 
-/** Like `readRevisionsAfter`, one revision at a time. */
+/**
+ * Like `readRevisionsAfter`, one revision at a time.
+ *
+ * @param earlierLeases the leases that keys had at the revision `after`, as far as they are known
+ */
 export async function* streamRevisionsAfter(
   bolt: BboltReader,
   after: number,
   keeps: (key: string) => boolean = () => false,
+  earlierLeases: ReadonlyMap<string, bigint> = new Map(),
 ): AsyncGenerator<RevisionChanges, undefined> {
   const start = encodeRevisionKey(BigInt(after) + 1n);
-  const leases = new Map<string, bigint>();
+  const leases = new Map(earlierLeases);
   let current: { revision: number; changes: StoredKeyChange[] } | undefined;
   for await (const page of (await bolt.bucket("key"))?.pagesFrom(start) ?? []) {
     if (leases.size > maxRememberedLeases) leases.clear();
@@ -53,6 +59,30 @@ export async function* streamRevisionsAfter(
     }
   }
   if (current !== undefined) yield current;
+}
+
+/** The revisions that follow `after`, up to and including `upTo`. */
+export interface RevisionRange {
+  readonly after: number;
+  readonly upTo: number;
+}
+
+/** Writes a database that has only a range of another's revisions. Throws if any is compacted. */
+export async function copyRevisions(
+  bolt: BboltReader,
+  { after, upTo }: RevisionRange,
+  file: string,
+): Promise<void> {
+  const { compactRevision } = await readCompaction(bolt);
+  if (compactRevision > after) throw new Error(`it is compacted up to revision ${compactRevision}`);
+  const start = encodeRevisionKey(BigInt(after) + 1n);
+  async function* streamItems(): AsyncGenerator<BboltKeyValue> {
+    for await (const item of (await bolt.bucket("key"))?.from(start) ?? []) {
+      if (parseRevisionKey(item.key) > upTo) return;
+      yield item;
+    }
+  }
+  await writeBboltDatabase(file, new Map([["key", streamItems()]]));
 }
 
 /** Whether a revision deletes a key and then puts it again. */

@@ -15,6 +15,7 @@ import {
   type ICallable,
   type ICompare,
   type IHashKVResponse,
+  type IKeyValue,
 } from "etcd3";
 
 import { tcpPorts } from "../../../../components/contract/names/ports.ts";
@@ -250,11 +251,16 @@ export class EtcdEndpoint {
   }
 
   async canReadAt(revision: bigint): Promise<boolean> {
-    const request = { key: allKeysBound, serializable: true, revision: revision.toString() };
-    return this.#client.kv.range(request, this.#bounded()).then(
+    return this.readAt(allKeysBound, revision).then(
       () => true,
       () => false,
     );
+  }
+
+  /** Reads a key at a revision, from this member alone. */
+  async readAt(key: Buffer, revision: bigint): Promise<IKeyValue | undefined> {
+    const request = { key, serializable: true, revision: revision.toString() };
+    return (await this.#client.kv.range(request, this.#bounded())).kvs[0];
   }
 
   /** A read that needs a quorum; returns the revision. */
