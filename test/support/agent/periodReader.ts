@@ -13,6 +13,7 @@ import {
   type HistoryAnswer,
   type HistoryRequest,
 } from "../../../scripts/agent/history/keyChanges.ts";
+import type { HistoryWorkDir } from "../../../scripts/agent/history/laterDatabase.ts";
 import type { ClusterRoster } from "../../../scripts/agent/history/logWindow.ts";
 import type { EtcdProcesses, Member } from "../etcd/etcdProcesses.ts";
 import { writeTlsFiles } from "../etcd/tlsFlags.ts";
@@ -40,7 +41,11 @@ export interface HistoryRun {
 export interface PeriodReader {
   readonly live: LiveRevisions;
   /** Without `live`, the log is replayed. */
-  read(request: HistoryRequest, live?: LiveRevisions): Promise<HistoryRun>;
+  read(
+    request: HistoryRequest,
+    live?: LiveRevisions,
+    liveReading?: HistoryWorkDir["liveReading"],
+  ): Promise<HistoryRun>;
   /** Reads with etcd's revisions, and asserts that a replay gives the same answer. */
   compare(request: HistoryRequest, live?: LiveRevisions): Promise<HistoryRun>;
 }
@@ -59,7 +64,7 @@ export function createPeriodReader({
     database: join(member.data, "member", "snap", "db"),
     pkiFiles: { clientCa: tls.ca, agentCertificate: tls.certificate, agentKey: tls.key },
   });
-  const read: PeriodReader["read"] = async (request, live) => {
+  const read: PeriodReader["read"] = async (request, live, liveReading) => {
     const [lines, downloads]: [string[], string[]] = [[], []];
     let replays = 0;
     s3.asked = (key) => downloads.push(key);
@@ -67,8 +72,9 @@ export function createPeriodReader({
     const answer = await listKeyChanges(s3.bucket, record, request, {
       folder,
       etcdFolder: etcd.programs,
+      liveReading,
       minLogBytes: Infinity,
-      log: (line) => lines.push(line),
+      log: (line) => void (line.includes("from the backup on") && lines.push(line)),
       checkRoom: () => Promise.resolve(void (replays += 1)),
       liveRevisions: live && { ...live, uploadSeconds: 30 },
     });

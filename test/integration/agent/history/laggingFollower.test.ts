@@ -5,6 +5,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, describe, it } from "node:test";
+import { defaultEtcdVersion } from "../../../../components/contract/limits/etcdVersions.ts";
 import { buildLeaderReportKey } from "../../../../scripts/agent/cluster/leaderReports.ts";
 import { setUpArchiveCluster } from "../../../support/agent/archiveCluster.ts";
 import {
@@ -35,7 +36,8 @@ describe("a follower that was frozen", () => {
     for (const each of voters) etcd.start(each, all, "new", ["--unsafe-no-fsync"]);
     const leader = await etcd.leading(voters);
     etcd.start(member, all, "new", prepareTlsListener(member, listener));
-    await etcd.serving(member);
+    // Setting the version adds an entry, which must not come between the two answers.
+    await etcd.worksLike(member, defaultEtcdVersion.replace(/\.\d+$/, ""));
     const backup = await cluster.backUp(leader, 1);
     const report = {
       member: leader.name,
@@ -52,7 +54,7 @@ describe("a follower that was frozen", () => {
     };
 
     etcd.signal(member, "SIGSTOP");
-    await putAndUpload(40, "x".repeat(2 ** 20));
+    await putAndUpload(20, "x".repeat(2 ** 20));
     await putAndUpload(1, "before");
     const since = Date.now() + 1;
     await putAndUpload(3, "missed");

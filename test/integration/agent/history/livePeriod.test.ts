@@ -181,6 +181,19 @@ await forEachMinor((version) => {
     }
   });
 
+  it("marks the period as incomplete if a reading contradicts it", async () => {
+    const { since } = await markTime();
+    const revision = await cluster.put("/contradicted", "");
+    await markTime();
+    const index = Number((await cluster.client.maintenance.status()).raftIndex);
+    const reading = { generation: 1, index, min: revision + 1, max: revision + 1 };
+    const { answer } = await reader.read({ ...everything, since }, reader.live, reading);
+    assert.deepEqual(
+      answer.missing.map(({ mismatch }) => mismatch),
+      [{ index, replayed: revision, live: revision + 1 }],
+    );
+  });
+
   it("replays only if a revision of the period is compacted", async () => {
     const { since, revision } = await markTime();
     await runRound();
