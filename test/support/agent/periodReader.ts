@@ -74,7 +74,9 @@ export function createPeriodReader({
       etcdFolder: etcd.programs,
       liveReading,
       minLogBytes: Infinity,
-      log: (line) => void (line.includes("from the backup on") && lines.push(line)),
+      log: (line) => {
+        if (line.includes("from the backup on")) lines.push(line);
+      },
       checkRoom: () => Promise.resolve(void (replays += 1)),
       liveRevisions: live && { ...live, uploadSeconds: 30 },
     });
