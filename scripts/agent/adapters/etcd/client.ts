@@ -15,6 +15,7 @@ import {
   type ICallable,
   type ICompare,
   type IHashKVResponse,
+  type IKeyValue,
 } from "etcd3";
 
 import { tcpPorts } from "../../../../components/contract/names/ports.ts";
@@ -115,6 +116,8 @@ const toDecimalId = (id: string): string => BigInt(`0x${id}`).toString();
 function buildLeaseComparison(key: string, lease: string): ICompare {
   return { key: Buffer.from(key), target: "Lease", result: "Equal", lease };
 }
+
+type SnapshotStream = AsyncIterable<{ blob: Buffer }> & { cancel: () => void };
 
 /** A client of one etcd member. */
 export class EtcdEndpoint {
@@ -240,12 +243,24 @@ export class EtcdEndpoint {
     return { hash: BigInt(answer.hash).toString(), compactRevision: answer.compact_revision };
   }
 
+  /** Starts a snapshot. etcd sends it no faster than it is read, until it is cancelled. */
+  async openSnapshot(milliseconds: number): Promise<SnapshotStream> {
+    // The library's type hides most of gRPC's stream.
+    const stream: unknown = await this.#client.maintenance.snapshot(this.#bounded(milliseconds));
+    return stream as SnapshotStream;
+  }
+
   async canReadAt(revision: bigint): Promise<boolean> {
-    const request = { key: allKeysBound, serializable: true, revision: revision.toString() };
-    return this.#client.kv.range(request, this.#bounded()).then(
+    return this.readAt(allKeysBound, revision).then(
       () => true,
       () => false,
     );
+  }
+
+  /** Reads a key at a revision, from this member alone. */
+  async readAt(key: Buffer, revision: bigint): Promise<IKeyValue | undefined> {
+    const request = { key, serializable: true, revision: revision.toString() };
+    return (await this.#client.kv.range(request, this.#bounded())).kvs[0];
   }
 
   /** A read that needs a quorum; returns the revision. */
