@@ -49,6 +49,11 @@ export function countOutOfMemoryKills(member: LabMember): number {
   );
 }
 
+/** The processor time that a member's machine has used so far. */
+export function countCpuSeconds(member: LabMember): number {
+  return Number(/^usage_usec (\d+)$/m.exec(readCgroupFile(member, "cpu.stat"))?.[1]) / 1e6;
+}
+
 /** The etcd processes that each member has had. */
 export class EtcdHistory {
   readonly #peakMiBByPid = new Map<string, Map<number, number>>();

@@ -155,7 +155,7 @@ function findLongestGap(writer: WriterProcess, from: number): { ms: number; bega
   return { ms: Math.ceil(longest.ms), began: new Date(Date.now() - (now() - longest.at)) };
 }
 
-async function runUnderWriter(definition: SizeCase, stack: RollStack): Promise<SizeResult> {
+export async function runUnderWriter(definition: SizeCase, stack: RollStack): Promise<SizeResult> {
   const { name, settings, restarts = 0 } = definition;
   const { cluster } = stack;
   const isCold = definition.coldGiB !== undefined;

@@ -44,6 +44,11 @@ export function countReadBytes(member: LabMember): number {
   return 512 * Number(readDeviceFile(member, "stat").split(/\s+/)[2]);
 }
 
+/** The bytes that were written to a member's volume so far. */
+export function countWrittenBytes(member: LabMember): number {
+  return 512 * Number(readDeviceFile(member, "stat").split(/\s+/)[6]);
+}
+
 export class ReadLimits {
   readonly #limited = new Map<string, readonly [instanceId: string, device: string]>();
 
