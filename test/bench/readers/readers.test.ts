@@ -9,7 +9,8 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { formatTable } from "../../../scripts/cli/terminal/table.ts";
 import { Cluster } from "../../e2e/faults/harness/cluster.ts";
 import { etcdctl } from "../../e2e/faults/harness/machine.ts";
-import { measureBaselineAgent } from "../baseline.ts";
+import { eventually } from "../../support/poll.ts";
+import { baselineBundle, measureBaselineAgent } from "../baseline.ts";
 import { fillDatabase, suitePrefix, writeBulk } from "../size/harness/data.ts";
 import { clusterSettings, SizeLab, sizeStack } from "../size/harness/lab.ts";
 import { runUnderWriter, waitForIdleUpkeep, type Stage } from "../size/harness/measure.ts";
@@ -24,10 +25,11 @@ const changeCount = 3;
 const pauseAfterLoadMs = 120_000;
 /** The changes precede `history` by this much, so that the log archive has them. */
 const changeAgeMs = 10_000;
+const maxEmptyDatabaseBytes = 16 * 2 ** 20;
 
 /** The commands other than `history`. Without `--confirm`, `revert` and `state repair` only read. */
 function listCommands(revision: number): Record<string, string> {
-  const point = `--key ${changedKey} --before-revision ${revision}`;
+  const point = `--prefix ${changedKey} --before-revision ${revision}`;
   const plain = ["status", "verify", "usage", "alarms", "events", "settings", "clients"];
   return {
     ...Object.fromEntries(plain.map((name) => [name, name])),
@@ -60,12 +62,10 @@ async function timeAllCommands(cluster: Cluster, pauseMs: number): Promise<Comma
   await sleep(pauseMs - changeAgeMs);
   const revision = await writeFewChanges(cluster);
   await sleep(changeAgeMs);
-  const history = await timeCommand(cluster, "history --since 1m", "history --since 1m");
-  assert.equal(history.stdout.split(changedKey).length - 1, changeCount, history.stdout);
-  const costs = [history];
+  const costs = [await timeCommand(cluster, "history --since 1m")];
   for (const [name, line] of Object.entries(listCommands(revision))) {
     await waitForIdleUpkeep(await cluster.members());
-    costs.push(await timeCommand(cluster, name, line));
+    costs.push(await timeCommand(cluster, line, name));
   }
   return costs;
 }
@@ -73,16 +73,29 @@ async function timeAllCommands(cluster: Cluster, pauseMs: number): Promise<Comma
 function formatCosts(costs: readonly CommandCost[]): string {
   return formatTable(
     ["command", "seconds", "own CPU, s", "members' CPU, s", "written to volumes, MiB"],
-    costs.map(({ name, seconds, ownCpuSeconds, membersCpuSeconds, writtenMiB }) => [
-      name,
+    costs.map(({ name, isAnswered, seconds, ownCpuSeconds, membersCpuSeconds, writtenMiB }) => [
+      isAnswered ? name : `${name} (FAILED)`,
       ...[seconds, ownCpuSeconds, membersCpuSeconds].map((each) => each.toFixed(1)),
       writtenMiB.toFixed(0),
     ]),
   );
 }
 
+/** A follower may still be compacting when it is first defragmented, and then stays large. */
+async function emptyAllDatabases(cluster: Cluster): Promise<void> {
+  await fillDatabase(cluster, 0);
+  for (const member of await cluster.members()) {
+    const defragment = async (): Promise<void> => {
+      await etcdctl(member, "defrag");
+      const status = await etcdctl(member, "endpoint", "status", "--write-out=fields");
+      assert.ok(Number(/^"DBSize" : (\d+)$/m.exec(status)?.[1]) < maxEmptyDatabaseBytes, status);
+    };
+    await eventually(defragment, 120, 2000);
+  }
+}
+
 async function readHourOfHistory({ cluster }: Stage): Promise<void> {
-  await timeCommand(cluster, "history --since 1h", "history --since 1h");
+  assert.ok((await timeCommand(cluster, "history --since 1h")).isAnswered);
 }
 
 test("the commands that read", async (t) => {
@@ -91,7 +104,12 @@ test("the commands that read", async (t) => {
   const { cluster } = stack;
   const addTable = (title: string, pauseMs: number): Promise<void> =>
     t.test(title, async () => {
-      printProgress(`${title}:\n${formatCosts(await timeAllCommands(cluster, pauseMs))}\n`);
+      const costs = await timeAllCommands(cluster, pauseMs);
+      printProgress(`${title}:\n${formatCosts(costs)}\n`);
+      const [history] = costs as [CommandCost];
+      assert.equal(history.stdout.split(changedKey).length - 1, changeCount, history.stdout);
+      // A baseline may lack a command.
+      if (baselineBundle === undefined) assert.ok(costs.every(({ isAnswered }) => isAnswered));
     });
   const measureAll = async (): Promise<true> => {
     await fillDatabase(cluster, 0);
@@ -105,7 +123,7 @@ test("the commands that read", async (t) => {
       await runUnderWriter({ ...definition, act: readHourOfHistory }, stack);
     });
 
-    await fillDatabase(cluster, 0);
+    await emptyAllDatabases(cluster);
     const keys = scaleSize(1_000_000);
     const load = { keys, puts: keys, valueBytes: 64, clients: 6, putsPerRequest: 128 };
     await writeBulk(cluster, { ...load, prefix: `${suitePrefix}million/` });

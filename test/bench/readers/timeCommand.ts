@@ -1,6 +1,5 @@
 /** Runs one command of `etcd-cluster`, and measures what it costs here and on the members. */
 
-import assert from "node:assert/strict";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
@@ -15,6 +14,7 @@ import { countWrittenBytes } from "../size/harness/volumes.ts";
 /** The members' figures include whatever else their machines do meanwhile. */
 export interface CommandCost {
   readonly name: string;
+  readonly isAnswered: boolean;
   readonly stdout: string;
   readonly seconds: number;
   readonly ownCpuSeconds: number;
@@ -37,8 +37,8 @@ function startCounting(members: LabMember[], count: (member: LabMember) => numbe
 /** @param line the arguments, separated by spaces */
 export async function timeCommand(
   cluster: Cluster,
-  name: string,
   line: string,
+  name: string = line,
 ): Promise<CommandCost> {
   const members = await cluster.members();
   const downloads = mkdtempSync(join(tmpdir(), "etcd-bench-"));
@@ -58,8 +58,9 @@ export async function timeCommand(
     writtenMiB: readWrittenBytes() / 2 ** 20,
   };
   rmSync(downloads, { recursive: true });
-  assert.ok(answeredExitCodes.includes(code), `${line} ended with ${code}:\n${stderr}`);
+  const isAnswered = answeredExitCodes.includes(code);
+  if (!isAnswered) printProgress(`${line} ended with ${code}:\n${stderr}`);
   const parts = Object.entries(figures).map(([label, value]) => `${label} ${value.toFixed(1)}`);
   printProgress(`${name}: ${parts.join(", ")}`);
-  return { name, stdout, ...figures };
+  return { name, isAnswered, stdout, ...figures };
 }
