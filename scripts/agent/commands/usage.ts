@@ -4,8 +4,10 @@ import { join } from "node:path";
 
 import { progressLinePrefix } from "../../../components/contract/api/agentApi.ts";
 import type { KeyspaceUsage } from "../../../components/contract/api/usage.ts";
+import { BboltReader } from "../adapters/datadir/bbolt.ts";
 import { measureUsage } from "../adapters/datadir/usage.ts";
-import { withEtcdClient } from "../adapters/etcd/client.ts";
+import { withEtcdClient, type EtcdEndpoint } from "../adapters/etcd/client.ts";
+import { minPinnedDatabaseBytes, withPinnedDatabase } from "../adapters/etcd/pinnedDatabase.ts";
 import { saveSnapshotUnlessDefragmenting } from "../adapters/etcd/snapshot.ts";
 import { loadCachedApprovedState, loadMachineIdentity } from "../adapters/machine/desiredState.ts";
 import { getQuotaBytes } from "../adapters/machine/etcdEnvironment.ts";
@@ -16,20 +18,27 @@ import { withOperatorLock } from "./operatorLock.ts";
 
 export async function runUsageCommand(prefix: string, depth: number): Promise<KeyspaceUsage> {
   const { config } = await loadCachedApprovedState(await loadMachineIdentity());
-  const measure = async (folder: string): Promise<KeyspaceUsage> => {
-    const { dbSizeBytes: dbBytes } = await withEtcdClient(config.address, 5000, async (etcd) => {
-      await etcd.linearizableRead().catch((error: unknown) => {
-        logLine(
-          `no quorum confirms this member's data, so the newest writes may be missing: ${describeError(error)}`,
-        );
-      });
-      return etcd.status();
-    });
-    await assertFreeSpace({ dbBytes, quotaBytes: getQuotaBytes(config), copies: 1 });
-    const file = join(folder, "snapshot.db");
-    await saveSnapshotUnlessDefragmenting(config.address, file);
+  const countKeys = (bolt: BboltReader): Promise<KeyspaceUsage> => {
     logLine(`${progressLinePrefix}counting the keys`);
-    return measureUsage(file, Buffer.from(prefix).toString("latin1"), depth);
+    return measureUsage(bolt, Buffer.from(prefix).toString("latin1"), depth);
   };
-  return withOperatorLock(paths.usageLock, config.member, () => withWorkFolder("usage", measure));
+  const measure = async (etcd: EtcdEndpoint): Promise<KeyspaceUsage> => {
+    const revision = await etcd.linearizableRead().catch((error: unknown) => {
+      logLine(
+        `no quorum confirms this member's data, so the newest writes may be missing: ${describeError(error)}`,
+      );
+    });
+    const { dbSizeBytes: dbBytes } = await etcd.status();
+    if (revision !== undefined && dbBytes >= minPinnedDatabaseBytes)
+      return withPinnedDatabase(etcd, countKeys);
+    return withWorkFolder("usage", async (folder) => {
+      await assertFreeSpace({ dbBytes, quotaBytes: getQuotaBytes(config), copies: 1 });
+      const file = join(folder, "snapshot.db");
+      await saveSnapshotUnlessDefragmenting(config.address, file);
+      return BboltReader.with(file, countKeys);
+    });
+  };
+  return withOperatorLock(paths.usageLock, config.member, () =>
+    withEtcdClient(config.address, 5000, measure),
+  );
 }

@@ -18,6 +18,7 @@ export const failedFilesFolder = join(repositoryRoot, "coverage", "failed");
  */
 const etcdVersionSensitiveTests = [
   "agent/survivor",
+  "agent/pinnedDatabase",
   "agent/archive/logArchive",
   "agent/archive/prunedReplay",
   "agent/history/laterDatabase",

@@ -180,19 +180,6 @@ test("leases are counted, although no key has them", async () => {
   );
 });
 
-test("it works during NOSPACE", async () => {
-  const fill = async () => {
-    for (let at = 0; at < 200; at += 1)
-      await client.put(`/full/${at}`).value(Buffer.alloc(2 ** 20));
-  };
-  await assert.rejects(fill, /database space exceeded/);
-  const count =
-    (await cluster.etcdctl("m1", "get", "/full/", "--prefix", "--keys-only")).split("/full/")
-      .length - 1;
-  const { stdout } = await runUsage(cluster);
-  assert.match(stdout.split("\n")[1] ?? "", new RegExp(`^${count} +${count} MiB .* /full/ `));
-});
-
 test("a snapshot is abandoned when a defragmentation starts", async () => {
   const programs = join(cluster.root("m1"), "opt/etcd-cluster/etcd/current");
   const temporary = join(cluster.root("m1"), "var/lib/etcd/data/member/snap/db.tmp.1");
@@ -205,4 +192,18 @@ test("a snapshot is abandoned when a defragmentation starts", async () => {
     [exitCode, stderr.split("\n").at(-1), workFolders()],
     [1, "a defragmentation has started on this member: run the command again", []],
   );
+});
+
+// The test above has left an etcdctl that saves no snapshot.
+test("it works during NOSPACE, and needs no copy of a large database", async () => {
+  const fill = async () => {
+    for (let at = 0; at < 200; at += 1)
+      await client.put(`/full/${at}`).value(Buffer.alloc(2 ** 20));
+  };
+  await assert.rejects(fill, /database space exceeded/);
+  const count =
+    (await cluster.etcdctl("m1", "get", "/full/", "--prefix", "--keys-only")).split("/full/")
+      .length - 1;
+  const { stdout } = await runUsage(cluster);
+  assert.match(stdout.split("\n")[1] ?? "", new RegExp(`^${count} +${count} MiB .* /full/ `));
 });

@@ -38,7 +38,7 @@ interface BboltPage {
   readonly offset: number;
 }
 
-/** A bbolt database that is not being written to. */
+/** A bbolt database whose pages are not being written to. */
 export class BboltReader {
   readonly #file: FileHandle;
   readonly #size: number;
@@ -58,12 +58,19 @@ export class BboltReader {
     this.damagedMeta = damagedMeta;
   }
 
-  /** Opens a bbolt database for the duration of an action. */
-  static async with<T>(path: string, action: (bolt: BboltReader) => Promise<T>): Promise<T> {
+  /**
+   * Opens a bbolt database for the duration of an action.
+   * @param pinned the meta page of an open read transaction, to use in place of the file's
+   */
+  static async with<T>(
+    path: string,
+    action: (bolt: BboltReader) => Promise<T>,
+    pinned?: BboltMeta,
+  ): Promise<T> {
     const file = await open(path, "r");
     try {
       const { size } = await file.stat();
-      const newest = await readNewestMetaPage(file);
+      const newest = pinned ? { meta: pinned, damaged: undefined } : await readNewestMetaPage(file);
       if (typeof newest === "string") throw new MalformedDatabase(newest);
       const { meta, damaged } = newest;
       if (meta.highWater * BigInt(meta.pageSize) > BigInt(size)) {

@@ -26,7 +26,7 @@ export function hashFnv1a(bytes: Buffer): bigint {
   return hash;
 }
 
-function parseMetaPage(page: Buffer): BboltMeta | string {
+export function parseMetaPage(page: Buffer): BboltMeta | string {
   if (page.length < pageHeaderBytes + metaPageBytes) {
     return "the file is too short";
   }

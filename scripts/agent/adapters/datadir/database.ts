@@ -52,7 +52,7 @@ export async function readDatabase(file: string): Promise<DatabaseFacts> {
     return {
       term: (await readUint64Value(meta, "term")) ?? 0n,
       consistentIndex: (await readUint64Value(meta, "consistent_index")) ?? 0n,
-      revision: await readHighestRevision(meta, await bolt.bucket("key")),
+      revision: await readHighestRevision(bolt),
       storageVersion: storageVersion?.toString("latin1"),
       conf: parseConfStateJson(await meta.get("confState")),
       damagedMeta: bolt.damagedMeta,
@@ -113,14 +113,12 @@ async function readUint64Value(bucket: BboltBucket, key: string): Promise<bigint
  * The higher of the last key's revision and the compaction's: compaction removes the last key if
  * that is a tombstone.
  */
-async function readHighestRevision(
-  meta: BboltBucket,
-  keys: BboltBucket | undefined,
-): Promise<bigint | undefined> {
+export async function readHighestRevision(bolt: BboltReader): Promise<bigint | undefined> {
+  const meta = await bolt.bucket("meta");
   const found = [
-    await keys?.lastKey(),
-    await meta.get("finishedCompactRev"),
-    await meta.get("scheduledCompactRev"),
+    await (await bolt.bucket("key"))?.lastKey(),
+    await meta?.get("finishedCompactRev"),
+    await meta?.get("scheduledCompactRev"),
   ].flatMap((each) => (each === undefined ? [] : [parseRevisionKey(each)]));
   return found.reduce<bigint | undefined>(
     (highest, each) => (highest === undefined || each > highest ? each : highest),

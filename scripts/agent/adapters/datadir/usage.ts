@@ -5,8 +5,8 @@ import {
   type KeyspaceUsage,
   type UsageCounts,
 } from "../../../../components/contract/api/usage.ts";
-import { BboltReader } from "./bbolt.ts";
-import { parseRevisionKey, readCompaction, readDatabase } from "./database.ts";
+import type { BboltReader } from "./bbolt.ts";
+import { parseRevisionKey, readCompaction, readHighestRevision } from "./database.ts";
 import { parseKeyValue, tombstoneKeyBytes } from "./revisions.ts";
 
 /** Limits the memory that the counters take, for keys such as `/jobs/<id>/state`. */
@@ -23,12 +23,12 @@ const toBase64 = (latin1: string): string => Buffer.from(latin1, "latin1").toStr
  * fewer if that gives too many groups.
  */
 export async function measureUsage(
-  file: string,
+  bolt: BboltReader,
   prefix: string,
   depth: number,
 ): Promise<KeyspaceUsage> {
-  const counted = await BboltReader.with(file, async (bolt) => countRevisions(bolt, prefix, depth));
-  if (counted === undefined) return measureUsage(file, prefix, depth - 1);
+  const counted = await countRevisions(bolt, prefix, depth);
+  if (counted === undefined) return measureUsage(bolt, prefix, depth - 1);
   const { groups, largest, compactRevision } = counted;
   const total = { ...zeroCounts };
   for (const group of groups) {
@@ -41,11 +41,11 @@ export async function measureUsage(
   );
   const listed = groups.slice(0, usageResponseLimits.prefixes);
   return {
-    revision: Number((await readDatabase(file)).revision ?? 1n),
+    revision: Number((await readHighestRevision(bolt)) ?? 1n),
     compactRevision,
     depth,
     total,
-    leases: await BboltReader.with(file, countLeases),
+    leases: await countLeases(bolt),
     prefixes: listed.map((group) => ({ ...group, prefix: toBase64(group.prefix) })),
     omitted: groups.length - listed.length,
     largestKeys: largest.map(({ key, bytes }) => ({ key: toBase64(key), bytes })),

@@ -116,6 +116,8 @@ function buildLeaseComparison(key: string, lease: string): ICompare {
   return { key: Buffer.from(key), target: "Lease", result: "Equal", lease };
 }
 
+type SnapshotStream = AsyncIterable<{ blob: Buffer }> & { cancel: () => void };
+
 /** A client of one etcd member. */
 export class EtcdEndpoint {
   readonly #client: Etcd3;
@@ -238,6 +240,13 @@ export class EtcdEndpoint {
     }
     // The hash is a 32-bit number, although the library's types say string.
     return { hash: BigInt(answer.hash).toString(), compactRevision: answer.compact_revision };
+  }
+
+  /** Starts a snapshot. etcd sends it no faster than it is read, until it is cancelled. */
+  async openSnapshot(milliseconds: number): Promise<SnapshotStream> {
+    // The library's type hides most of gRPC's stream.
+    const stream: unknown = await this.#client.maintenance.snapshot(this.#bounded(milliseconds));
+    return stream as SnapshotStream;
   }
 
   async canReadAt(revision: bigint): Promise<boolean> {

@@ -19,6 +19,10 @@ import { withReadAhead } from "../datadir/preload.ts";
 /** Long enough to save the largest database on a busy disk. */
 const snapshotSaveTimeoutSeconds = 900;
 
+export async function computeSnapshotTimeoutSeconds(): Promise<number> {
+  return scaleTimeoutSeconds(snapshotSaveTimeoutSeconds, await readFileSize(paths.database), 1);
+}
+
 /** Saves a snapshot of this machine's etcd. */
 export async function saveSnapshot(
   address: string,
@@ -30,22 +34,28 @@ export async function saveSnapshot(
   await runAtLowPriority(
     program,
     [...options, "snapshot", "save", file],
-    scaleTimeoutSeconds(snapshotSaveTimeoutSeconds, await readFileSize(paths.database), 1),
+    await computeSnapshotTimeoutSeconds(),
     signal,
   );
 }
 
 const defragPollMs = 250;
 
-/**
- * Saves a snapshot, but gives up when a defragmentation starts, because that waits for every open
- * snapshot, and the member serves nothing meanwhile. etcd gives each attempt's temporary database
- * a new name.
- */
 export async function saveSnapshotUnlessDefragmenting(
   address: string,
   file: string,
 ): Promise<void> {
+  await runUnlessDefragmenting((signal) => saveSnapshot(address, file, signal));
+}
+
+/**
+ * Aborts an action that holds a snapshot when a defragmentation starts, because that waits for every
+ * open snapshot, and the member serves nothing meanwhile. etcd gives each attempt's temporary
+ * database a new name.
+ */
+export async function runUnlessDefragmenting<T>(
+  action: (signal: AbortSignal) => Promise<T>,
+): Promise<T> {
   const listFiles = (): Promise<string[]> => readdir(dirname(paths.database)).catch(() => []);
   const before = await listFiles();
   const defragmentation = new AbortController();
@@ -57,7 +67,7 @@ export async function saveSnapshotUnlessDefragmenting(
     });
   }, defragPollMs);
   try {
-    await saveSnapshot(address, file, defragmentation.signal);
+    return await action(defragmentation.signal);
   } catch (error) {
     if (!defragmentation.signal.aborted) throw error;
     throw new Error("a defragmentation has started on this member: run the command again", {

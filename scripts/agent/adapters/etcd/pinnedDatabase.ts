@@ -1,0 +1,90 @@
+/**
+ * Reads a snapshot of the running etcd in etcd's own file, without a copy. While etcd sends a
+ * snapshot, a read transaction keeps bbolt from reusing its pages, and the stream begins with the
+ * meta page that leads to them. A stream that nobody reads keeps that transaction open.
+ */
+
+import { open, stat } from "node:fs/promises";
+
+import { BboltReader, MalformedDatabase } from "../datadir/bbolt.ts";
+import { parseMetaPage } from "../datadir/bboltMeta.ts";
+import { describeError } from "../os/log.ts";
+import { paths } from "../os/paths.ts";
+import type { EtcdEndpoint } from "./client.ts";
+import { computeSnapshotTimeoutSeconds, runUnlessDefragmenting } from "./snapshot.ts";
+
+/**
+ * The buffers between etcd and this process hold under 1 MiB of a stream. So if this much more
+ * arrives after the last page was read, the transaction was open until then.
+ */
+const proofBytes = 8 * 2 ** 20;
+
+/** The snapshot of a smaller database could end before it has proved anything. */
+export const minPinnedDatabaseBytes: number = 2 * proofBytes;
+
+async function receiveBytes(chunks: AsyncIterator<{ blob: Buffer }>, min: number): Promise<Buffer> {
+  const blobs: Buffer[] = [];
+  try {
+    for (let received = 0; received < min;) {
+      const chunk = await chunks.next();
+      if (chunk.done === true) throw new Error("its stream has ended");
+      blobs.push(chunk.value.blob);
+      received += chunk.value.blob.length;
+    }
+  } catch (error) {
+    throw new Error(
+      `etcd did not keep its snapshot open: run the command again (${describeError(error)})`,
+      { cause: error },
+    );
+  }
+  return Buffer.concat(blobs);
+}
+
+async function readWhileStreaming<T>(
+  etcd: EtcdEndpoint,
+  action: (bolt: BboltReader) => Promise<T>,
+  signal: AbortSignal,
+): Promise<T> {
+  const stream = await etcd.openSnapshot(1000 * (await computeSnapshotTimeoutSeconds()));
+  const cancelStream = (): void => {
+    stream.cancel();
+  };
+  signal.addEventListener("abort", cancelStream);
+  try {
+    signal.throwIfAborted();
+    const chunks = stream[Symbol.asyncIterator]();
+    const meta = parseMetaPage(await receiveBytes(chunks, 1));
+    if (typeof meta === "string") throw new MalformedDatabase(meta);
+    // The proof follows a failure too, because a reused page looks like a damaged one.
+    return await BboltReader.with(paths.database, action, meta).finally(() =>
+      receiveBytes(chunks, proofBytes),
+    );
+  } finally {
+    cancelStream();
+  }
+}
+
+/**
+ * Runs an action on a snapshot of this machine's etcd, which needs a quorum. The action must have
+ * no effects, because only afterwards is it known that it has read the snapshot; if not, this throws.
+ */
+export async function withPinnedDatabase<T>(
+  etcd: EtcdEndpoint,
+  action: (bolt: BboltReader) => Promise<T>,
+): Promise<T> {
+  // While this file is open, no other can get its inode.
+  const file = await open(paths.database);
+  const assertSameFile = async (): Promise<void> => {
+    if ((await stat(paths.database)).ino !== (await file.stat()).ino)
+      throw new Error("etcd has replaced its database on this member: run the command again");
+  };
+  try {
+    // A database from the leader gets the file's name before etcd uses it. This read waits for that.
+    await etcd.linearizableRead();
+    return await runUnlessDefragmenting((signal) =>
+      readWhileStreaming(etcd, action, signal).finally(assertSameFile),
+    );
+  } finally {
+    await file.close();
+  }
+}
