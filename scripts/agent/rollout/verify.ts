@@ -44,6 +44,8 @@ export interface VerifyTarget {
   readonly tls: ClientTls;
   /** Throws unless the clients have exactly the configured access. */
   readonly requireAccess: () => Promise<void>;
+  /** The caller has another member compare the keys. */
+  readonly skipsHashes: boolean;
 }
 
 type VerifyResult = AgentResponse<"verify">;
@@ -69,7 +71,7 @@ async function verifyMemberOnce(target: VerifyTarget): Promise<VerifyResult> {
 }
 
 async function runHealthChecks(
-  { member, roster, requireAccess, tls }: VerifyTarget,
+  { member, roster, requireAccess, tls, skipsHashes }: VerifyTarget,
   endpoints: ReadonlyMap<string, EtcdEndpoint>,
 ): Promise<VerifyResult> {
   const own = endpoints.get(member);
@@ -99,6 +101,7 @@ async function runHealthChecks(
   // Hash only a cluster that is otherwise healthy: this round is repeated every second.
   const [healthProblem] = findHealthProblems(observation);
   if (healthProblem !== undefined) throw new Error(healthProblem);
+  if (skipsHashes) return buildVerifyResult(member, status);
   const hashes = await hashMembers(observation, ownStatus, tls);
   if (doHashesDiffer(hashes)) await requestKeyComparison(own);
   const [hashProblem] = findHashProblems(member, roster, hashes);
@@ -158,6 +161,7 @@ async function runCheck<T>(member: string, failure: string, action: () => Promis
 export async function verifyMember(
   timeoutSeconds: number,
   requireAccess: (machine: Machine) => Promise<void>,
+  skipsHashes: boolean,
 ): Promise<VerifyResult> {
   const machine = await loadMachineIdentity();
   const { config } = await loadApprovedState(machine);
@@ -174,6 +178,7 @@ export async function verifyMember(
       roster: getRoster(config, view),
       tls: await readAgentTls(),
       requireAccess: () => requireAccess(machine),
+      skipsHashes,
     });
   };
   return withRetries(

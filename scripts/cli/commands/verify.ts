@@ -1,6 +1,6 @@
 /** `verify`: checks that all members are healthy and belong to the same cluster. */
 
-import { callAgentVerify, detectClusterIdMismatch } from "../remote/verification.ts";
+import { detectClusterIdMismatch, verifyAllMembers } from "../remote/verification.ts";
 import { getClusterName } from "../stack/outputs.ts";
 import { formatByteSize, formatTable } from "../terminal/table.ts";
 import { exitCodes, printResult, printJson, printProgress } from "../terminal/output.ts";
@@ -8,9 +8,8 @@ import { openCluster } from "../remote/openCluster.ts";
 
 export async function runVerifyCommand(seconds: number, json = false): Promise<number> {
   const { stack, session } = await openCluster();
-  const verdicts = await Promise.all(
-    stack.members.map(({ name }) => callAgentVerify(session, name, seconds)),
-  );
+  const names = stack.members.map(({ name }) => name);
+  const verdicts = await verifyAllMembers(session, names, seconds);
   const good = verdicts.filter((each) => "verified" in each);
   const split = detectClusterIdMismatch(verdicts);
   const healthy = good.length === stack.members.length && split === undefined;

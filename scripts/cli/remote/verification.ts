@@ -11,7 +11,7 @@ import {
   type RemoteCommandResult,
 } from "./sshSession.ts";
 import { sendAgentCommand } from "./agentCalls.ts";
-import { printProgress } from "../terminal/output.ts";
+import { exitCodes, printProgress } from "../terminal/output.ts";
 
 const verifiedMemberSchema = verifyResponseSchema.omit({ name: true, checkedAt: true });
 
@@ -36,6 +36,7 @@ export async function callAgentVerify(
   session: SshSession,
   member: string,
   seconds: number,
+  hashes?: "no",
 ): Promise<MemberVerifyResult> {
   const end = performance.now() + seconds * 1000;
   const isPending = ({ code, isConnectionLost }: RemoteCommandResult): boolean =>
@@ -44,13 +45,40 @@ export async function callAgentVerify(
   const policy = { timeoutSeconds: seconds, pauseMs: 1000, isPending };
   const outcome = await withRetries(policy, async () => {
     const left = Math.max(1, Math.ceil((end - performance.now()) / 1000));
-    const sent = await sendAgentCommand(session, member, "verify", { "timeout-seconds": left });
+    const sent = await sendAgentCommand(session, member, "verify", {
+      "timeout-seconds": left,
+      hashes,
+    });
     if (sent.isConnectionLost === true && isPending(sent)) {
       printProgress(`${member}: ${explainRemoteFailure(sent)}; connecting again`);
     }
     return sent;
   });
+  // An older agent refuses the option.
+  if (outcome.code === exitCodes.usage && hashes !== undefined)
+    return callAgentVerify(session, member, seconds);
   return parseVerifyResult(member, outcome);
+}
+
+/**
+ * Verifies all members at once. An agent that compares keys makes every member hash its database,
+ * so only the first does. If that one fails, the others count as verified only after their own.
+ */
+export async function verifyAllMembers(
+  session: SshSession,
+  members: readonly string[],
+  seconds: number,
+): Promise<MemberVerifyResult[]> {
+  const verdicts = await Promise.all(
+    members.map((name, at) => callAgentVerify(session, name, seconds, at > 0 ? "no" : undefined)),
+  );
+  const [first] = verdicts;
+  if (first !== undefined && "verified" in first) return verdicts;
+  return Promise.all(
+    verdicts.map(async (each) =>
+      "verified" in each ? callAgentVerify(session, each.member, seconds) : each,
+    ),
+  );
 }
 
 /** Returns an error message if the verified members report different etcd cluster ids. */
