@@ -71,7 +71,7 @@ export default {
         "(^\\.|/archive)/download\\.ts$|/survivorCheck\\.ts$|/backup/readings\\.ts$": `${simulated}/logArchive.ts`,
         "/adapters/etcd/client\\.ts$": `${simulated}/etcd.ts`,
         "/adapters/os/(failpoint|lock|log|process|systemd|timeout)\\.ts$": `${simulated}/machine.ts`,
-        "/adapters/machine/(earlySource|prefetchedSources)\\.ts$": `${simulated}/earlySource.ts`,
+        "/adapters/(volume/earlySource|machine/prefetchedSources)\\.ts$": `${simulated}/earlySource.ts`,
         "/adapters/machine/(?!etcdEnvironment\\.ts$)|/adapters/volume/grow\\.ts$": `${simulated}/machine.ts`,
         "/(sharedHashes|clientGate|accessMetadata|unenforcedMarker)\\.ts$": `${simulated}/machine.ts`,
         "/adapters/(volume|datadir)/|/adapters/os/files\\.ts$|/adapters/etcd/snapshot\\.ts$": `${simulated}/disk.ts`,

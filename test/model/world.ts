@@ -1,6 +1,6 @@
 /** The state of a run: bucket, members, machines, volumes and processes. */
 
-import type { EarlySource } from "../../scripts/agent/adapters/machine/earlySource.ts";
+import type { EarlySource } from "../../scripts/agent/adapters/volume/earlySource.ts";
 import type { EtcdAlarm } from "../../scripts/agent/cluster/memberList.ts";
 import type { RollCallAttestation } from "../../scripts/agent/cluster/memberReports.ts";
 import type {

@@ -2,7 +2,7 @@
 
 import { bucketKeys } from "../../../components/contract/names/storage.ts";
 import type { Machine } from "../adapters/machine/desiredState.ts";
-import { hasEarlySourceStarted, startEarlySource } from "../adapters/machine/earlySource.ts";
+import { hasEarlySourceStarted, startEarlySource } from "../adapters/volume/earlySource.ts";
 import { prefetchSource, removePrefetchedSources } from "../adapters/machine/prefetchedSources.ts";
 import { createDedupingLogger, describeError, logLine } from "../adapters/os/log.ts";
 import { listMembersWithLostVolume } from "../adapters/volume/ec2Volumes.ts";

@@ -144,10 +144,7 @@ export class EtcdObserver {
     };
   }
 
-  async #askOwn({
-    config,
-    isStopping = false,
-  }: EtcdQueryContext): Promise<{
+  async #askOwn({ config, isStopping = false }: EtcdQueryContext): Promise<{
     status?: MemberStatus;
     list?: MemberList;
     servesReads?: boolean;

@@ -11,7 +11,7 @@ import {
   saveEarlySource,
   stopEarlySource,
   waitForEarlySource,
-} from "../adapters/machine/earlySource.ts";
+} from "../adapters/volume/earlySource.ts";
 import { runRecoveryStep } from "../adapters/machine/recoveryStep.ts";
 import { withFailpoints } from "../adapters/os/failpoint.ts";
 import { describeError, logLine } from "../adapters/os/log.ts";

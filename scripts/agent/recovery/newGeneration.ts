@@ -7,7 +7,7 @@ import { join } from "node:path";
 
 import { keepLossNotice, putLossNotice } from "../adapters/aws/lossNoticeStore.ts";
 import { BadObjectError } from "../adapters/aws/objectStore.ts";
-import { forgetEarlySource, stopEarlySource } from "../adapters/machine/earlySource.ts";
+import { forgetEarlySource, stopEarlySource } from "../adapters/volume/earlySource.ts";
 import { recordEvent } from "../adapters/machine/eventSpool.ts";
 import { withFailpoints } from "../adapters/os/failpoint.ts";
 import { logLine } from "../adapters/os/log.ts";

@@ -14,7 +14,7 @@ import { readInstanceId, readAmiAndInstanceType } from "../adapters/aws/imds.ts"
 import { collectMemberAnswers, withEtcdClient } from "../adapters/etcd/client.ts";
 import { publishAgentState } from "../adapters/machine/agentState.ts";
 import type { Machine } from "../adapters/machine/desiredState.ts";
-import { stopEarlySource } from "../adapters/machine/earlySource.ts";
+import { stopEarlySource } from "../adapters/volume/earlySource.ts";
 import { readLastGoodRecord } from "../adapters/machine/goodRecord.ts";
 import { withFailpoints } from "../adapters/os/failpoint.ts";
 import { readFileIfExists, writeFileDurably } from "../adapters/os/files.ts";

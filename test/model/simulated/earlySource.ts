@@ -1,6 +1,6 @@
 /** The process that prepares a source early, its result, and the sources that were prefetched. */
 
-import type { EarlySource } from "../../../scripts/agent/adapters/machine/earlySource.ts";
+import type { EarlySource } from "../../../scripts/agent/adapters/volume/earlySource.ts";
 import { acting, done, pause } from "../coroutines.ts";
 import { positionAt } from "../log.ts";
 import { volume } from "./disk.ts";

@@ -63,15 +63,15 @@ export function isChosenCopy(
 /** An older source is most likely left over. If it is not, it is downloaded after the roll call. */
 const maxPrefetchAgeMs = 3_600_000;
 
-/** The sources that the next generation may begin with, the newest first. */
+/** The sources that were stored after the current generation's, the newest first. */
 export function selectSourcesToPrefetch<T extends DatedObject>(
   sources: readonly T[],
-  { source, earlierSources }: ClusterRecord,
+  { source }: ClusterRecord,
   now: number,
 ): T[] {
-  const named = [...earlierSources, ...(source.kind === "snapshot" ? [source] : [])];
+  const current = sources.find(({ key }) => source.kind === "snapshot" && source.key === key);
+  const after = Math.max(current?.storedAt ?? 0, now - maxPrefetchAgeMs);
   return sources
-    .filter(({ key }) => !named.some((each) => each.key === key))
-    .filter(({ storedAt = 0 }) => now - storedAt < maxPrefetchAgeMs)
+    .filter(({ storedAt = 0 }) => storedAt > after)
     .sort((a, b) => (b.storedAt ?? 0) - (a.storedAt ?? 0));
 }

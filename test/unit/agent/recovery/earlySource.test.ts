@@ -28,7 +28,7 @@ const source = {
 async function confirm({ hoursAgo = 0, object = "readable", hasWrongKeys = false } = {}) {
   const { paths } = await import("../../../../scripts/agent/adapters/os/paths.ts");
   const { saveEarlySource } =
-    await import("../../../../scripts/agent/adapters/machine/earlySource.ts");
+    await import("../../../../scripts/agent/adapters/volume/earlySource.ts");
   const { confirmEarlySource } = await import("../../../../scripts/agent/recovery/earlySource.ts");
   for (const file of [paths.earlySource, paths.wrongKeys])
     mkdirSync(dirname(file), { recursive: true });

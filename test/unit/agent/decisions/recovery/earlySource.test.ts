@@ -102,19 +102,16 @@ describe("an early source", () => {
   });
 });
 
-it("prefetches the last hour's sources that no generation began with, the newest first", () => {
+it.each([
+  ["in the last hour", 90, ["third", "second", "first"]],
+  ["after the current generation's", 5, ["third", "second"]],
+])("prefetches the sources that were stored %s, the newest first", (_, current, keys) => {
   const rank = { generation: 1, term: 3, index: 100 };
-  const named = record({
-    source: { kind: "snapshot", key: "current", sha256: "", rank, bump: 1 },
-    earlierSources: [{ key: "earlier", sha256: "", rank }],
-  });
-  const minutesAgo = { old: 60, first: 59, current: 5, earlier: 9, second: 1 };
+  const named = record({ source: { kind: "snapshot", key: "current", sha256: "", rank, bump: 1 } });
+  const minutesAgo = { old: 60, first: 59, current, second: 4, third: 1 };
   const sources = Object.entries(minutesAgo).map(([key, ago]) => ({
     key,
     storedAt: 1e9 - ago * 60_000,
   }));
-  expect(selectSourcesToPrefetch(sources, named, 1e9).map(({ key }) => key)).toEqual([
-    "second",
-    "first",
-  ]);
+  expect(selectSourcesToPrefetch(sources, named, 1e9).map(({ key }) => key)).toEqual(keys);
 });

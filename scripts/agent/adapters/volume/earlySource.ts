@@ -16,7 +16,7 @@ import { withLock } from "../os/lock.ts";
 import { describeError, logLine } from "../os/log.ts";
 import { paths } from "../os/paths.ts";
 import { runProgram } from "../os/process.ts";
-import { removeWorkFolder } from "../volume/scratch.ts";
+import { removeWorkFolder } from "./scratch.ts";
 
 const unit = "etcd-early-source.service";
 
