@@ -45,7 +45,9 @@ test("a member waits for a peer that completes TLS handshakes but does not answe
 
 test("on restored data, a member waits once for those that were ready before it, whatever their names", async (t) => {
   const folder = mkdtempSync(join(tmpdir(), "etcd-turn-"));
-  t.after(() => rmSync(folder, { recursive: true }));
+  t.after(() => {
+    rmSync(folder, { recursive: true });
+  });
   const note = join(folder, "etcd-cluster.starts-after");
   writeFileSync(note, "m2 m3\n");
   const script = `import runpy, sys

@@ -46,7 +46,9 @@ async function expectNoLeftovers(cluster: Cluster): Promise<void> {
 ls -d /var/lib/etcd/upkeep/early-source /var/lib/etcd/upkeep/staged* /run/etcd-cluster/early-source.json \
   /var/cache/etcd-cluster/prefetched 2>/dev/null || :`;
   for (const member of await cluster.members()) {
-    const check = async () => assert.equal((await on(member, ["sh", "-c", script])).stdout, "");
+    const check = async () => {
+      assert.equal((await on(member, ["sh", "-c", script])).stdout, "");
+    };
     await eventually(check, 20, 1000);
   }
 }
@@ -61,7 +63,7 @@ ln -sfn /root/baseline /opt/etcd-cluster/agent && systemctl restart agent-boot`;
 
 export function earlySourceScenarios(): void {
   let startedAt = 0;
-  const add = (definition: Omit<Scenario, "withinSeconds">): void =>
+  const add = (definition: Omit<Scenario, "withinSeconds">): void => {
     scenario({
       ...definition,
       withinSeconds: recoverySeconds,
@@ -77,6 +79,7 @@ export function earlySourceScenarios(): void {
         await expectNoLeftovers(stage.cluster);
       },
     });
+  };
 
   add({
     name: "early-source",
@@ -112,7 +115,9 @@ export function earlySourceScenarios(): void {
       await waitForHeldSource(survivor).finally(showVolumes);
       return { at };
     },
-    check: (_, { before, back }) => assert.deepEqual(back.ids, before.ids),
+    check: (_, { before, back }) => {
+      assert.deepEqual(back.ids, before.ids);
+    },
   });
 
   add({
@@ -127,12 +132,15 @@ export function earlySourceScenarios(): void {
         killMachines([denied]),
         destroyMachinesAndVolumes([lost], cluster.region),
       ]);
-      const hasPrefetched = async () =>
+      const hasPrefetched = async () => {
         assert.match(await readAgentLog(cluster, denied.name), /prefetching the data took/);
+      };
       await eventually(hasPrefetched, launchSeconds, 500).finally(showVolume);
       return { at, broken: true };
     },
-    check: (_, { before, back }) => assert.equal(back.ids["m2"], before.ids["m2"]),
+    check: (_, { before, back }) => {
+      assert.equal(back.ids["m2"], before.ids["m2"]);
+    },
   });
 
   add({
