@@ -145,7 +145,7 @@ await forEachMinor((version, programs) => {
   });
 
   it("a running etcd's data is copied only while etcd writes nothing, as without a quorum", async () => {
-    const members = await etcd.form(["p", "q"], options);
+    const members = await etcd.form(["running-1", "running-2"], options);
     const leader = await etcd.leading(members);
     const follower = members.find((each) => each !== leader) ?? assert.fail();
     const snapshot = async (log: (line: string) => void) =>

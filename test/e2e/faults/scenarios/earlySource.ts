@@ -164,12 +164,12 @@ export function earlySourceScenarios(): void {
 
   add({
     name: "early-disk-full",
-    what: "two machines and volumes are destroyed, and the survivor's volume has 900 MiB free",
+    what: "two machines and volumes are destroyed, and the survivor's volume has 650 MiB free",
     then: "nothing is prepared early, and the source is made after the roll call",
     clusters: 2,
     act: async (stage) => {
       const { leader: survivor, followers: others } = await stage.cluster.roles();
-      const bytes = `$(($(stat -f -c "%a * %S - ${900 * 2 ** 20}" /var/lib/etcd)))`;
+      const bytes = `$(($(stat -f -c "%a * %S - ${650 * 2 ** 20}" /var/lib/etcd)))`;
       await on(survivor, ["sh", "-c", `fallocate -l ${bytes} /var/lib/etcd/upkeep/filler`]);
       return destroyAllBut(stage, survivor, others);
     },
