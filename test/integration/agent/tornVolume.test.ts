@@ -94,7 +94,8 @@ describe("a volume that was detached by force", { timeout: scaleDeadline(600_000
       writeFileSync(file, "new");
       assert.throws(
         () => execFileSync("sync", ["--file-system", file], { stdio: "pipe" }),
-        /Input\/output error/,
+        // The second, if the failed write has aborted the journal before the sync gets to it.
+        /Input\/output error|Read-only file system/,
       );
     } finally {
       execFileSync("chattr", ["-i", disks.file(disk.id)]);
