@@ -28,8 +28,8 @@ import type { HistoryFilter, RevisionHistory } from "./revisionHistory.ts";
 /** A busy cluster's readings are often inexact, so this many objects are tried at each end. */
 const maxObjectsForReading = 30;
 
-/** Each lease takes a call to etcd. A few of a revision's keys tell one lease from another. */
-const leaseLookupLimits = { keys: 5000, keysPerRevision: 8 } as const;
+/** Looking up a key's lease takes a call to etcd. */
+const maxLeaseLookups = 5000;
 
 /** A database with the revisions that follow an entry of a window's log. */
 interface PeriodDatabase extends Pick<LaterDatabase, "file" | "revision" | "window"> {
@@ -58,12 +58,12 @@ export async function readPeriodFromEtcd(
     const doubtful = new Set<string>();
     const revisions: HistoryFilter["revisions"] = (all) => {
       for (const key of all.flatMap(listKeysOfUnknownLease)) doubtful.add(key);
-      if (doubtful.size > leaseLookupLimits.keys) throw new Error("too many leases are unknown");
+      if (doubtful.size > maxLeaseLookups) throw new Error("too many leases are unknown");
       return filter.revisions(all);
     };
     const history = await matchPeriod(sources, window, period, { ...filter, revisions });
     if (doubtful.size === 0) return history;
-    // Whoever reads the log from the backup on knows the leases of the keys that were put since.
+    // A replay knows the leases of only the keys put since the backup, and the answers must match.
     const skipped = { after: window.backup.revision, upTo: period.start.revision };
     const leases = await live.readLeases(doubtful, skipped);
     if (leases.size === 0) return history;
@@ -153,5 +153,5 @@ async function matchPeriod(
 function listKeysOfUnknownLease({ first, last, changes }: AttributedRevision): string[] {
   if (first === last) return [];
   const unknown = changes.filter(({ deleted, lease }) => deleted && lease === undefined);
-  return unknown.slice(0, leaseLookupLimits.keysPerRevision).map(({ key }) => key);
+  return unknown.map(({ key }) => key);
 }

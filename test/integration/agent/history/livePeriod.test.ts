@@ -136,6 +136,11 @@ await forEachMinor((version) => {
   });
 
   it("tells by an earlier put's lease which revocation has deleted a key", async () => {
+    await sendRequest(cluster.client, { revoked: "-3" });
+    // Only the last key that the revocation deletes was put after the backup.
+    for (let at = 0; at < 20; at += 1) await cluster.put(`/earlier/${at}`, "", "-3");
+    await cluster.uploaded();
+    await cluster.backUp();
     await cluster.put("/session", "", "-3");
     const { since } = await markTime();
     for (const [client = assert.fail(), revoked] of [
