@@ -108,7 +108,7 @@ export const agentCommands = {
     timeoutSeconds: 3600,
     dataPasses: 2 * 7,
     required: timeoutOption,
-    optional: { hashes: /^no$/ },
+    optional: { hashes: /^(no|fresh)$/ },
     answer: answers.verifyResponseSchema,
   },
   replace: {

@@ -105,7 +105,7 @@ export const commandHandlers: Readonly<Record<AgentCommandName, CommandHandler>>
     const limit = Number(options["timeout-seconds"]);
     const { verifyMember } = await import("../rollout/verify.ts");
     const { requireConfiguredAccess } = await import("../member/accessTasks.ts");
-    return verifyMember(limit, requireConfiguredAccess, options.hashes === "no");
+    return verifyMember(limit, requireConfiguredAccess, options.hashes);
   }),
   replace: defineHandler("replace", async (options) => {
     const limit = Number(options["timeout-seconds"]);

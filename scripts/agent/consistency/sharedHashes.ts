@@ -1,5 +1,6 @@
 /** Keeps the latest hashes of the members' keys, for all agent processes of this machine. */
 
+import { rm } from "node:fs/promises";
 import { uptime } from "node:os";
 
 import { z } from "zod";
@@ -29,6 +30,10 @@ export async function readSharedHashes(scope: string): Promise<SharedHashes | un
   const text = await readFileIfExists(paths.sharedHashes);
   const { data } = sharedHashesSchema.safeParse(JSON.parse(text ?? "null"));
   return data?.scope === scope && uptime() < data.expiresAt ? data.hashes : undefined;
+}
+
+export async function discardSharedHashes(): Promise<void> {
+  await rm(paths.sharedHashes, { force: true });
 }
 
 export async function shareHashes(

@@ -36,6 +36,7 @@ import { smallDatabaseBytes } from "../adapters/datadir/preload.ts";
 import { doHashesDiffer, type MemberKeyHash } from "../decisions/consistency/keyHashes.ts";
 import { requestKeyComparison } from "../consistency/comparisonRequests.ts";
 import { hashVoters } from "../consistency/hashVoters.ts";
+import { discardSharedHashes } from "../consistency/sharedHashes.ts";
 import { createTransientCheck } from "../adapters/aws/throttling.ts";
 
 export interface VerifyTarget {
@@ -157,14 +158,19 @@ async function runCheck<T>(member: string, failure: string, action: () => Promis
   }
 }
 
-/** Verifies this machine's member, and repeats that until it is healthy or the time is up. */
+/**
+ * Verifies this machine's member, and repeats that until it is healthy or the time is up.
+ *
+ * @param hashes `no` compares no keys, and `fresh` reuses no hashes from before this call
+ */
 export async function verifyMember(
   timeoutSeconds: number,
   requireAccess: (machine: Machine) => Promise<void>,
-  skipsHashes: boolean,
+  hashes: string | undefined,
 ): Promise<VerifyResult> {
   const machine = await loadMachineIdentity();
   const { config } = await loadApprovedState(machine);
+  if (hashes === "fresh") await discardSharedHashes();
   let view: RecordReadResult | undefined;
   const attempt = async (): Promise<VerifyResult> => {
     // Health does not depend on the bucket: until the record can be read, the configured members
@@ -178,7 +184,7 @@ export async function verifyMember(
       roster: getRoster(config, view),
       tls: await readAgentTls(),
       requireAccess: () => requireAccess(machine),
-      skipsHashes,
+      skipsHashes: hashes === "no",
     });
   };
   return withRetries(

@@ -31,12 +31,15 @@ export function parseVerifyResult(
   return typeof verified === "string" ? { member, failure: verified } : { member, verified };
 }
 
+const countSecondsLeft = (end: number): number =>
+  Math.max(1, Math.ceil((end - performance.now()) / 1000));
+
 /** Waits until the member verifies as healthy, and retries while SSH fails, up to `seconds`. */
 export async function callAgentVerify(
   session: SshSession,
   member: string,
   seconds: number,
-  hashes?: "no",
+  hashes?: "no" | "fresh",
 ): Promise<MemberVerifyResult> {
   const end = performance.now() + seconds * 1000;
   const isPending = ({ code, isConnectionLost }: RemoteCommandResult): boolean =>
@@ -44,9 +47,8 @@ export async function callAgentVerify(
     session.refusals.findReasonForAll() === undefined;
   const policy = { timeoutSeconds: seconds, pauseMs: 1000, isPending };
   const outcome = await withRetries(policy, async () => {
-    const left = Math.max(1, Math.ceil((end - performance.now()) / 1000));
     const sent = await sendAgentCommand(session, member, "verify", {
-      "timeout-seconds": left,
+      "timeout-seconds": countSecondsLeft(end),
       hashes,
     });
     if (sent.isConnectionLost === true && isPending(sent)) {
@@ -62,21 +64,23 @@ export async function callAgentVerify(
 
 /**
  * Verifies all members at once. An agent that compares keys makes every member hash its database,
- * so only the first does. If that one fails, the others count as verified only after their own.
+ * so only the first does, and it must not reuse an earlier result. If that one fails, the others
+ * count as verified only after their own comparison, which they try at least once.
  */
 export async function verifyAllMembers(
   session: SshSession,
   members: readonly string[],
   seconds: number,
 ): Promise<MemberVerifyResult[]> {
+  const end = performance.now() + seconds * 1000;
   const verdicts = await Promise.all(
-    members.map((name, at) => callAgentVerify(session, name, seconds, at > 0 ? "no" : undefined)),
+    members.map((name, at) => callAgentVerify(session, name, seconds, at > 0 ? "no" : "fresh")),
   );
   const [first] = verdicts;
   if (first !== undefined && "verified" in first) return verdicts;
   return Promise.all(
     verdicts.map(async (each) =>
-      "verified" in each ? callAgentVerify(session, each.member, seconds) : each,
+      "verified" in each ? callAgentVerify(session, each.member, countSecondsLeft(end)) : each,
     ),
   );
 }

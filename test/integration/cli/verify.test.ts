@@ -16,6 +16,7 @@ await cluster.write("m1", "balance", "RIGHT-VALUE");
 
 const names = cluster.members.map(({ name }) => name);
 const bin = cluster.root("operator");
+const callsFile = join(bin, "calls");
 const state = buildStateWithOutputs({
   ...outputs,
   bastionHost: "",
@@ -28,6 +29,7 @@ import base64, json, os, sys
 if sys.argv[-1] == "true": sys.exit(0)
 member = next(word for word in sys.argv if word in ${JSON.stringify(names)})
 argv = json.loads(base64.b64decode(sys.argv[-1].split()[-1]))
+print(member, *argv[1:], file=open("${callsFile}", "a"), flush=True)
 if member == os.environ.get("UNREACHABLE"): sys.exit(255)
 if "OLDER_AGENTS" in os.environ: argv = [word.replace("--hashes", "--unknown") for word in argv]
 os.environ["ETCD_AGENT_ROOT"] = "${cluster.root("")}/" + member
@@ -43,10 +45,16 @@ async function countHashes(name: string): Promise<number> {
   return Number(/^etcd_mvcc_hash_rev_duration_seconds_count (.*)$/m.exec(text)?.[1]);
 }
 
-/** Returns the exit code, each member's failure, and how often each etcd has hashed its keys. */
-async function runVerify(seconds: number, variables: Record<string, string> = {}) {
-  for (const name of names)
-    rmSync(join(cluster.root(name), "run/etcd-cluster/hashes.json"), { force: true });
+const getHashesFile = (name: string): string =>
+  join(cluster.root(name), "run/etcd-cluster/hashes.json");
+
+/**
+ * Returns the exit code, each member's failure, and how often each etcd has hashed its keys.
+ * @param shared the result of an earlier comparison, which only m1 has
+ */
+async function runVerify(seconds: number, variables: Record<string, string> = {}, shared?: string) {
+  for (const file of [callsFile, ...names.map(getHashesFile)]) rmSync(file, { force: true });
+  if (shared !== undefined) writeFileSync(getHashesFile("m1"), shared);
   const before = await Promise.all(names.map(countHashes));
   const argv = [shippedCommand, "verify", "--json", "--timeout-seconds", String(seconds)];
   const env = {
@@ -77,6 +85,8 @@ test("agents that cannot leave the hashes out all compare them", async () => {
 });
 
 test("no member is verified while one has a wrong value, even if the first is not reached", async () => {
+  await runVerify(120);
+  const earlier = JSON.parse(readFileSync(getHashesFile("m1"), "utf8")) as object;
   // A snapshot makes etcd commit its database.
   await cluster.etcdctl("m3", "snapshot", "save", join(bin, "saved.db"));
   await cluster.kill("m3");
@@ -87,8 +97,17 @@ test("no member is verified while one has a wrong value, even if the first is no
   const describeDifference = (other: string, own: string): string =>
     `${other}: its data differs from that of ${own} at the same revision`;
   const others = [describeDifference("m3", "m2"), describeDifference("m1", "m3")];
-  const all = await runVerify(3);
+  const all = await runVerify(3, {}, JSON.stringify({ ...earlier, expiresAt: 1e12 }));
   assert.deepEqual([all.exitCode, all.failures], [3, [describeDifference("m3", "m1"), ...others]]);
   const withoutFirst = await runVerify(3, { UNREACHABLE: "m1" });
   assert.deepEqual([withoutFirst.exitCode, withoutFirst.failures.slice(1)], [3, others]);
+});
+
+test("the others get no more time once the first has used it up", async () => {
+  await runVerify(3);
+  const calls = readFileSync(callsFile, "utf8").split("\n");
+  assert.deepEqual(
+    calls.filter((call) => call.startsWith("m2 ")),
+    ["m2 verify --timeout-seconds 3 --hashes no", "m2 verify --timeout-seconds 1"],
+  );
 });
