@@ -4,11 +4,10 @@ import { join } from "node:path";
 
 import { progressLinePrefix } from "../../../components/contract/api/agentApi.ts";
 import type { KeyspaceUsage } from "../../../components/contract/api/usage.ts";
-import { BboltReader } from "../adapters/datadir/bbolt.ts";
+import type { BboltReader } from "../adapters/datadir/bbolt.ts";
 import { measureUsage } from "../adapters/datadir/usage.ts";
 import { withEtcdClient, type EtcdEndpoint } from "../adapters/etcd/client.ts";
-import { minPinnedDatabaseBytes, withPinnedDatabase } from "../adapters/etcd/pinnedDatabase.ts";
-import { saveSnapshotUnlessDefragmenting } from "../adapters/etcd/snapshot.ts";
+import { withLiveSnapshot } from "../adapters/etcd/pinnedDatabase.ts";
 import { loadCachedApprovedState, loadMachineIdentity } from "../adapters/machine/desiredState.ts";
 import { getQuotaBytes } from "../adapters/machine/etcdEnvironment.ts";
 import { describeError, logLine } from "../adapters/os/log.ts";
@@ -22,21 +21,18 @@ export async function runUsageCommand(prefix: string, depth: number): Promise<Ke
     logLine(`${progressLinePrefix}counting the keys`);
     return measureUsage(bolt, Buffer.from(prefix).toString("latin1"), depth);
   };
+  const checkRoom = (dbBytes: number): Promise<void> =>
+    assertFreeSpace({ dbBytes, quotaBytes: getQuotaBytes(config), copies: 1 });
   const measure = async (etcd: EtcdEndpoint): Promise<KeyspaceUsage> => {
     const revision = await etcd.linearizableRead().catch((error: unknown) => {
       logLine(
         `no quorum confirms this member's data, so the newest writes may be missing: ${describeError(error)}`,
       );
     });
-    const { dbSizeBytes: dbBytes } = await etcd.status();
-    if (revision !== undefined && dbBytes >= minPinnedDatabaseBytes)
-      return withPinnedDatabase(etcd, countKeys);
-    return withWorkFolder("usage", async (folder) => {
-      await assertFreeSpace({ dbBytes, quotaBytes: getQuotaBytes(config), copies: 1 });
-      const file = join(folder, "snapshot.db");
-      await saveSnapshotUnlessDefragmenting(config.address, file);
-      return BboltReader.with(file, countKeys);
-    });
+    const options = { address: config.address, hasQuorum: revision !== undefined, checkRoom };
+    return withWorkFolder("usage", (folder) =>
+      withLiveSnapshot(etcd, { ...options, copyFile: join(folder, "snapshot.db") }, countKeys),
+    );
   };
   return withOperatorLock(paths.usageLock, config.member, () =>
     withEtcdClient(config.address, 5000, measure),

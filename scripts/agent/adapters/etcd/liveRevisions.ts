@@ -3,14 +3,11 @@
  * revisions that it sends, etcd loads all later ones into memory, and applies no write meanwhile.
  */
 
-import { rm } from "node:fs/promises";
-
-import { BboltReader } from "../datadir/bbolt.ts";
+import type { BboltReader } from "../datadir/bbolt.ts";
 import { readConsistentIndex, readHighestRevision } from "../datadir/database.ts";
 import { copyRevisions, type RevisionRange } from "../datadir/revisions.ts";
 import { withEtcdClient, type EtcdEndpoint } from "./client.ts";
-import { minPinnedDatabaseBytes, withPinnedDatabase } from "./pinnedDatabase.ts";
-import { saveSnapshotUnlessDefragmenting } from "./snapshot.ts";
+import { withLiveSnapshot } from "./pinnedDatabase.ts";
 
 /** The last entry that a database has applied, and its revision. */
 interface DatabaseEnd {
@@ -53,13 +50,10 @@ export function createLiveRevisions(
           const revision = (await readHighestRevision(bolt)) ?? 1n;
           return { index: Number(await readConsistentIndex(bolt)), revision: Number(revision) };
         };
-        const { dbSizeBytes } = await etcd.status();
-        await checkRoom(dbSizeBytes);
-        if (dbSizeBytes >= minPinnedDatabaseBytes) return withPinnedDatabase(etcd, copy);
-        const snapshot = `${file}.snapshot`;
+        await checkRoom((await etcd.status()).dbSizeBytes);
         await etcd.linearizableRead();
-        await saveSnapshotUnlessDefragmenting(address, snapshot);
-        return BboltReader.with(snapshot, copy).finally(() => rm(snapshot));
+        const copyFile = `${file}.snapshot`;
+        return withLiveSnapshot(etcd, { address, hasQuorum: true, copyFile }, copy);
       }),
     readLeases: (keys, { after, upTo }) =>
       callEtcd(async (etcd) => {

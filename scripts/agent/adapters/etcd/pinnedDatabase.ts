@@ -1,17 +1,21 @@
 /**
  * Reads a snapshot of the running etcd in etcd's own file, without a copy. While etcd sends a
  * snapshot, a read transaction keeps bbolt from reusing its pages, and the stream begins with the
- * meta page that leads to them. A stream that nobody reads keeps that transaction open.
+ * meta page that leads to them. A paused stream keeps that transaction open.
  */
 
-import { open, stat } from "node:fs/promises";
+import { open, rm, stat } from "node:fs/promises";
 
 import { BboltReader, MalformedDatabase } from "../datadir/bbolt.ts";
 import { parseMetaPage } from "../datadir/bboltMeta.ts";
 import { describeError } from "../os/log.ts";
 import { paths } from "../os/paths.ts";
 import type { EtcdEndpoint } from "./client.ts";
-import { computeSnapshotTimeoutSeconds, runUnlessDefragmenting } from "./snapshot.ts";
+import {
+  computeSnapshotTimeoutSeconds,
+  runUnlessDefragmenting,
+  saveSnapshotUnlessDefragmenting,
+} from "./snapshot.ts";
 
 /**
  * The buffers between etcd and this process hold under 1 MiB of a stream. So if this much more
@@ -87,4 +91,27 @@ export async function withPinnedDatabase<T>(
   } finally {
     await file.close();
   }
+}
+
+export interface LiveSnapshotOptions {
+  readonly address: string;
+  /** Whether a linearizable read has just succeeded. */
+  readonly hasQuorum: boolean;
+  /** Where the snapshot is kept during the action, if it has to be copied. */
+  readonly copyFile: string;
+  /** Throws unless the volume has room for that copy. */
+  readonly checkRoom?: (dbBytes: number) => Promise<void>;
+}
+
+/** Like `withPinnedDatabase`, but reads a copy if the database is small or has no quorum. */
+export async function withLiveSnapshot<T>(
+  etcd: EtcdEndpoint,
+  { address, hasQuorum, copyFile, checkRoom }: LiveSnapshotOptions,
+  action: (bolt: BboltReader) => Promise<T>,
+): Promise<T> {
+  const { dbSizeBytes } = await etcd.status();
+  if (hasQuorum && dbSizeBytes >= minPinnedDatabaseBytes) return withPinnedDatabase(etcd, action);
+  await checkRoom?.(dbSizeBytes);
+  await saveSnapshotUnlessDefragmenting(address, copyFile);
+  return BboltReader.with(copyFile, action).finally(() => rm(copyFile));
 }
