@@ -5,9 +5,11 @@ import { copyFileSync, mkdtempSync, renameSync, rmSync, statSync, symlinkSync } 
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, it } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import type { Etcd3 } from "etcd3";
 import type { KeyspaceUsage } from "../../../components/contract/api/usage.ts";
 import { forEachMinor } from "../../support/etcd/etcdPrograms.ts";
+import { until } from "../../support/poll.ts";
 
 const base = mkdtempSync(join(tmpdir(), "etcd-pinned-"));
 after(() => {
@@ -20,7 +22,7 @@ const { paths } = await import("../../../scripts/agent/adapters/os/paths.ts");
 const { BboltReader } = await import("../../../scripts/agent/adapters/datadir/bbolt.ts");
 const { measureUsage } = await import("../../../scripts/agent/adapters/datadir/usage.ts");
 const { withEtcdClient } = await import("../../../scripts/agent/adapters/etcd/client.ts");
-const { minPinnedDatabaseBytes, withPinnedDatabase } =
+const { minPinnedDatabaseBytes, withLiveSnapshot, withPinnedDatabase } =
   await import("../../../scripts/agent/adapters/etcd/pinnedDatabase.ts");
 const { UpkeepCluster } = await import("../../support/agent/upkeepCluster.ts");
 const { connectToFirstMember } = await import("../../support/agent/usageCommand.ts");
@@ -105,6 +107,22 @@ await forEachMinor((version, programs) => {
     await assert.rejects(countAfter(restart), /did not keep its snapshot open/);
   });
 
+  it("a shutdown of etcd does not wait for the count", async () => {
+    let hasEnded = false;
+    const shutDown = async (): Promise<void> => {
+      // By then the buffers are full, and etcd is blocked in a write.
+      await sleep(500);
+      process.kill(cluster.pidOf("m1"), "SIGTERM");
+      await until("etcd has ended", () => cluster.hasEnded("m1"), 15);
+      hasEnded = true;
+    };
+    await assert.rejects(countAfter(shutDown), /did not keep its snapshot open/);
+    await cluster.kill("m1");
+    cluster.startEtcd("m1");
+    await cluster.serving("m1");
+    assert.ok(hasEnded);
+  });
+
   it("a defragmentation meanwhile does not wait for the count, which gives no answer", async () => {
     let hasDefragmented = false;
     const defragment = async (): Promise<void> => {
@@ -113,6 +131,36 @@ await forEachMinor((version, programs) => {
     };
     await assert.rejects(countAfter(defragment), /a defragmentation has started/);
     assert.ok(hasDefragmented);
+  });
+
+  it("gives up before the pages that it keeps raise NOSPACE", async () => {
+    await writeAllKeys(client, 5000);
+    await cluster.etcdctl("m1", "defrag", "--command-timeout=30s");
+    const quotaBytes = Number((await client.maintenance.status()).dbSize) + 12 * 2 ** 20;
+    await cluster.kill("m1");
+    cluster.startEtcd("m1", undefined, `--quota-backend-bytes=${quotaBytes}`);
+    await cluster.serving("m1");
+    const writer = connectToFirstMember(cluster);
+    let revocations = 0;
+    // Each revocation commits the database, which replaces several pages.
+    const revokeLeases = async (): Promise<void> => {
+      for (; revocations < 1500; revocations += 1) {
+        const { ID } = await writer.leaseClient.leaseGrant({ TTL: 9000 });
+        await writer.kv.put({ key: Buffer.from("/lock"), lease: ID });
+        await writer.leaseClient.leaseRevoke({ ID });
+      }
+    };
+    const address = cluster.addressOf("m1");
+    const options = { address, hasQuorum: true, copyFile: join(base, "unused.db") };
+    const failure = await withEtcdClient(address, 20_000, (etcd) =>
+      withLiveSnapshot(etcd, options, revokeLeases),
+    ).catch(String);
+    writer.close();
+    await cluster.kill("m1");
+    cluster.startEtcd("m1");
+    await cluster.serving("m1");
+    assert.deepEqual([await cluster.etcdctl("m1", "alarm", "list"), revocations], ["", 1500]);
+    assert.match(String(failure), /the database is growing towards its quota/);
   });
 
   it("another file under the database's name gives no answer", async () => {

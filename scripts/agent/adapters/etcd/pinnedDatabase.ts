@@ -6,11 +6,14 @@
 
 import { open, rm, stat } from "node:fs/promises";
 
+import { withRetries } from "../../../../components/contract/util/retry.ts";
+import type { MemberStatus } from "../../cluster/memberList.ts";
 import { BboltReader, MalformedDatabase } from "../datadir/bbolt.ts";
 import { parseMetaPage } from "../datadir/bboltMeta.ts";
 import { describeError } from "../os/log.ts";
 import { paths } from "../os/paths.ts";
-import type { EtcdEndpoint } from "./client.ts";
+import { readAgentTls, type EtcdEndpoint } from "./client.ts";
+import { readBackendQuota } from "./metrics.ts";
 import {
   computeSnapshotTimeoutSeconds,
   runUnlessDefragmenting,
@@ -25,6 +28,8 @@ const proofBytes = 8 * 2 ** 20;
 
 /** The snapshot of a smaller database could end before it has proved anything. */
 export const minPinnedDatabaseBytes: number = 2 * proofBytes;
+
+const statusPollMs = 100;
 
 async function receiveBytes(chunks: AsyncIterator<{ blob: Buffer }>, min: number): Promise<Buffer> {
   const blobs: Buffer[] = [];
@@ -44,16 +49,36 @@ async function receiveBytes(chunks: AsyncIterator<{ blob: Buffer }>, min: number
   return Buffer.concat(blobs);
 }
 
+/**
+ * Ends when the stream has to be cancelled, or the signal aborts. A paused stream delays etcd's
+ * shutdown by half a minute, and makes the database grow by every page that a commit replaces.
+ */
+async function waitUntilPinHarms(
+  etcd: EtcdEndpoint,
+  maxDbBytes: number,
+  signal: AbortSignal,
+): Promise<"growth" | "other"> {
+  const isPending = ({ dbSizeBytes }: MemberStatus): boolean => dbSizeBytes <= maxDbBytes;
+  const policy = { timeoutSeconds: Infinity, pauseMs: statusPollMs, isPending, signal };
+  return withRetries(policy, () => etcd.status()).then(
+    () => "growth",
+    () => "other",
+  );
+}
+
 async function readWhileStreaming<T>(
   etcd: EtcdEndpoint,
   action: (bolt: BboltReader) => Promise<T>,
+  maxDbBytes: number,
   signal: AbortSignal,
 ): Promise<T> {
   const stream = await etcd.openSnapshot(1000 * (await computeSnapshotTimeoutSeconds()));
+  const finished = new AbortController();
   const cancelStream = (): void => {
     stream.cancel();
   };
   signal.addEventListener("abort", cancelStream);
+  const harm = waitUntilPinHarms(etcd, maxDbBytes, finished.signal).finally(cancelStream);
   try {
     signal.throwIfAborted();
     const chunks = stream[Symbol.asyncIterator]();
@@ -63,7 +88,15 @@ async function readWhileStreaming<T>(
     return await BboltReader.with(paths.database, action, meta).finally(() =>
       receiveBytes(chunks, proofBytes),
     );
+  } catch (error) {
+    finished.abort();
+    cancelStream();
+    if ((await harm) !== "growth") throw error;
+    throw new Error("the database is growing towards its quota: run the command again", {
+      cause: error,
+    });
   } finally {
+    finished.abort();
     cancelStream();
   }
 }
@@ -71,10 +104,13 @@ async function readWhileStreaming<T>(
 /**
  * Runs an action on a snapshot of this machine's etcd, which needs a quorum. The action must have
  * no effects, because only afterwards is it known that it has read the snapshot; if not, this throws.
+ *
+ * @param maxDbBytes the size of the database at which the snapshot is given up
  */
 export async function withPinnedDatabase<T>(
   etcd: EtcdEndpoint,
   action: (bolt: BboltReader) => Promise<T>,
+  maxDbBytes = Infinity,
 ): Promise<T> {
   // While this file is open, no other can get its inode.
   const file = await open(paths.database);
@@ -86,7 +122,7 @@ export async function withPinnedDatabase<T>(
     // A database from the leader gets the file's name before etcd uses it. This read waits for that.
     await etcd.linearizableRead();
     return await runUnlessDefragmenting((signal) =>
-      readWhileStreaming(etcd, action, signal).finally(assertSameFile),
+      readWhileStreaming(etcd, action, maxDbBytes, signal).finally(assertSameFile),
     );
   } finally {
     await file.close();
@@ -103,15 +139,29 @@ export interface LiveSnapshotOptions {
   readonly checkRoom?: (dbBytes: number) => Promise<void>;
 }
 
+/**
+ * Halfway to the quota. Once an alarm is raised, the limit is bbolt's memory map, which is at least a
+ * tenth larger than the quota: enlarging that blocks etcd until every snapshot has ended.
+ */
+async function computeMaxDbBytes(address: string, status: MemberStatus): Promise<number> {
+  const quotaBytes = await readBackendQuota(address, await readAgentTls());
+  if (quotaBytes === "defragmenting")
+    throw new Error("this member is defragmenting: run the command again");
+  const roomBytes = quotaBytes - status.dbSizeBytes;
+  const isFull = status.errors.length > 0 || roomBytes <= 0;
+  return status.dbSizeBytes + (isFull ? quotaBytes / 10 : roomBytes) / 2;
+}
+
 /** Like `withPinnedDatabase`, but reads a copy if the database is small or has no quorum. */
 export async function withLiveSnapshot<T>(
   etcd: EtcdEndpoint,
   { address, hasQuorum, copyFile, checkRoom }: LiveSnapshotOptions,
   action: (bolt: BboltReader) => Promise<T>,
 ): Promise<T> {
-  const { dbSizeBytes } = await etcd.status();
-  if (hasQuorum && dbSizeBytes >= minPinnedDatabaseBytes) return withPinnedDatabase(etcd, action);
-  await checkRoom?.(dbSizeBytes);
+  const status = await etcd.status();
+  if (hasQuorum && status.dbSizeBytes >= minPinnedDatabaseBytes)
+    return withPinnedDatabase(etcd, action, await computeMaxDbBytes(address, status));
+  await checkRoom?.(status.dbSizeBytes);
   await saveSnapshotUnlessDefragmenting(address, copyFile);
   return BboltReader.with(copyFile, action).finally(() => rm(copyFile));
 }
