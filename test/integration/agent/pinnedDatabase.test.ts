@@ -108,19 +108,21 @@ await forEachMinor((version, programs) => {
   });
 
   it("a shutdown of etcd does not wait for the count", async () => {
-    let hasEnded = false;
+    let shutdownMs = Infinity;
     const shutDown = async (): Promise<void> => {
       // By then the buffers are full, and etcd is blocked in a write.
       await sleep(500);
+      const started = performance.now();
       process.kill(cluster.pidOf("m1"), "SIGTERM");
-      await until("etcd has ended", () => cluster.hasEnded("m1"), 15);
-      hasEnded = true;
+      await until("etcd has ended", () => cluster.hasEnded("m1"));
+      shutdownMs = performance.now() - started;
     };
     await assert.rejects(countAfter(shutDown), /did not keep its snapshot open/);
     await cluster.kill("m1");
     cluster.startEtcd("m1");
     await cluster.serving("m1");
-    assert.ok(hasEnded);
+    // etcd waits half a minute for a paused stream, so this limit must not be scaled.
+    assert.ok(shutdownMs < 20_000, `it took ${shutdownMs} ms`);
   });
 
   it("a defragmentation meanwhile does not wait for the count, which gives no answer", async () => {
