@@ -2,10 +2,8 @@
 
 import type { Machine } from "../../scripts/agent/adapters/machine/desiredState.ts";
 import type { AgentAction, AgentFacts } from "../../scripts/agent/decisions/facts.ts";
-import {
-  isMajorityLost,
-  planEarlyWork,
-} from "../../scripts/agent/decisions/recovery/earlySource.ts";
+import { planEarlyWork } from "../../scripts/agent/decisions/recovery/earlySource.ts";
+import { isMajorityLost } from "../../scripts/agent/decisions/recovery/quorumLoss.ts";
 import {
   discardEarlySource,
   prepareEarlySource,

@@ -8,11 +8,8 @@ import { createDedupingLogger, describeError, logLine } from "../adapters/os/log
 import { listMembersWithLostVolume } from "../adapters/volume/ec2Volumes.ts";
 import type { ClusterRecord } from "../cluster/record.ts";
 import type { AgentAction, AgentFacts } from "../decisions/facts.ts";
-import {
-  isMajorityLost,
-  planEarlyWork,
-  selectSourcesToPrefetch,
-} from "../decisions/recovery/earlySource.ts";
+import { planEarlyWork, selectSourcesToPrefetch } from "../decisions/recovery/earlySource.ts";
+import { isMajorityLost } from "../decisions/recovery/quorumLoss.ts";
 import { discardEarlySource } from "../recovery/earlySource.ts";
 import { readSourceHash } from "../recovery/source.ts";
 

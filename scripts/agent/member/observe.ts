@@ -32,7 +32,6 @@ import { VolumeFinder } from "../adapters/volume/attach.ts";
 import {
   findWalDamage,
   diagnoseCrashLoop,
-  CachedWalFacts,
   recordDataDamage,
   crashesBeforeDataCheck,
   type CrashCause,
@@ -84,7 +83,7 @@ export class FactGatherer {
   readonly processState = new RecoveryCache();
   readonly #machine: Machine;
   readonly #instanceId = memoizeAsync(askInstanceId);
-  readonly #log = new CachedWalFacts();
+  readonly #log = this.processState.wal;
   readonly #service = new EtcdServiceWatch();
   readonly #restarts = new RecentRestartCounter();
   readonly #observer: EtcdObserver;

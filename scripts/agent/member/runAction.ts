@@ -102,6 +102,7 @@ export async function runAction(action: AgentAction, context: ActionContext): Pr
         reason: `stopping etcd for the roll call of epoch ${action.epoch}`,
       });
       await holdEtcdForRollCall(action.epoch);
+      context.processState.wal.forget();
       return noteStopForRestore(context, action.epoch);
     case "attest":
       return publishAttestation(context, action.record);

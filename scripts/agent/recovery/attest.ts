@@ -78,7 +78,7 @@ async function buildAttestation(
     instanceId,
     volumeId,
     ...findUnreadableSource(context, record),
-    ...(disk.kind === "data" ? { data: await describeOwnData(disk) } : {}),
+    ...(disk.kind === "data" ? { data: await describeOwnData(context, disk) } : {}),
     setAside: mounted
       ? [
           ...(await describeSetAsideFolders(member, clusterUid)),
@@ -91,11 +91,11 @@ async function buildAttestation(
 /**
  * A read error is thrown and retried: attesting an unreadable file as missing would lose its data.
  */
-async function describeOwnData({
-  marker,
-  damage,
-}: Extract<VolumeContents, { kind: "data" }>): Promise<AttestedCopy> {
-  const log = await readWalOrEmpty(paths.data);
+async function describeOwnData(
+  { processState }: ActionContext,
+  { marker, damage }: Extract<VolumeContents, { kind: "data" }>,
+): Promise<AttestedCopy> {
+  const log = (await processState.wal.facts()) ?? (await readWalOrEmpty(paths.data));
   const found = damage ?? (await findWalDamage({ facts: () => Promise.resolve(log) }));
   return describeDataDirectory(marker, paths.data, found, log);
 }

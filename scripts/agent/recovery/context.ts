@@ -4,6 +4,7 @@ import type { PutCondition } from "../adapters/aws/objectStore.ts";
 import { writeClusterRecord } from "../adapters/aws/recordStore.ts";
 import type { DesiredState, Machine } from "../adapters/machine/desiredState.ts";
 import { logLine } from "../adapters/os/log.ts";
+import { CachedWalFacts } from "../adapters/volume/corruption.ts";
 import type { MemberStatus } from "../cluster/memberList.ts";
 import type { MemberReport } from "../cluster/memberReports.ts";
 import type { ClusterRecord, ClusterRecordContent, StartingMember } from "../cluster/record.ts";
@@ -57,6 +58,7 @@ export async function updateClusterRecord(
  * starts with none.
  */
 export class RecoveryCache {
+  readonly wal = new CachedWalFacts();
   /**
    * SHA-256 of backups and sources that were downloaded completely and turned out to be damaged.
    */

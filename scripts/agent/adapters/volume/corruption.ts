@@ -40,6 +40,11 @@ export class CachedWalFacts {
     }
     return this.#seen.facts;
   }
+
+  /** Call this when etcd has stopped: a file's time may not show a write just after the reading. */
+  forget(): void {
+    this.#seen = undefined;
+  }
 }
 
 /**

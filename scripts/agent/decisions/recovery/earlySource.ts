@@ -5,7 +5,7 @@
 
 import { compareLogPositions, type LogPosition } from "../../cluster/logPosition.ts";
 import { isCopyIntact } from "../../cluster/memberReports.ts";
-import { quorumSize, type ClusterRecord } from "../../cluster/record.ts";
+import type { ClusterRecord } from "../../cluster/record.ts";
 import type { DatedObject } from "../backup/copyExpiry.ts";
 import type { AgentAction, AgentFacts, GenerationSource } from "../facts.ts";
 
@@ -24,11 +24,6 @@ export function planEarlyWork(
   if (disk.kind !== "data") return "prefetch";
   const isIntact = disk.damage === undefined && live.mismatch === undefined;
   return isIntact && action.kind === "wait" && action.name === "quorum" ? "prepare" : "none";
-}
-
-/** Whether the roster has too few volumes left for a quorum to return. */
-export function isMajorityLost({ roster }: ClusterRecord, lost: readonly string[]): boolean {
-  return roster.length - lost.length < quorumSize(roster.length);
 }
 
 /** The data from which a source was prepared early. */

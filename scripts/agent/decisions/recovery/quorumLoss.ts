@@ -91,7 +91,15 @@ export function isQuorumLostForGood({ roll }: AgentFacts, record: ClusterRecord)
   const unable = selectCurrentEpochReports(roll.reports, record).filter(
     ({ holds }) => holds === "blank" || holds === "damaged",
   );
-  return record.roster.length - unable.length < quorumSize(record.roster.length);
+  return isMajorityLost(
+    record,
+    unable.map(({ member }) => member),
+  );
+}
+
+/** Whether the roster has too few members left for a quorum to return. */
+export function isMajorityLost({ roster }: ClusterRecord, lost: readonly string[]): boolean {
+  return roster.length - lost.length < quorumSize(roster.length);
 }
 
 function selectCurrentEpochReports(

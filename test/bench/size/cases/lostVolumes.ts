@@ -82,8 +82,9 @@ export function addLostVolumeCases(): void {
   for (const [name, act] of losses) {
     sizeSuite.step(name, async (context) => {
       const cluster = await provideCluster("dev");
-      await assertSourceMovesOnce(() =>
-        measureGapSeconds(cluster, context, { name, act, gibibytes: 0.9 }),
+      await assertSourceMovesOnce(
+        () => measureGapSeconds(cluster, context, { name, act, gibibytes: 0.9 }),
+        act === loseMajority ? 1 : 0,
       );
     });
   }

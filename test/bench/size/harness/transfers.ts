@@ -7,8 +7,15 @@ import { labRunFolder } from "../../../../lab/paths.ts";
 import { readCalls, roleOf } from "../../../e2e/security/recording.ts";
 import { printProgress } from "./options.ts";
 
-/** Uploads and downloads have parts of one size, so equal counts of requests mean equal bytes. */
-export async function assertSourceMovesOnce<T>(recover: () => Promise<T>): Promise<T> {
+/**
+ * Uploads and downloads have parts of one size, so equal counts of requests mean equal bytes.
+ *
+ * @param probes how often the uploader reads one byte, to see that an early source is still there
+ */
+export async function assertSourceMovesOnce<T>(
+  recover: () => Promise<T>,
+  probes: number,
+): Promise<T> {
   const log = join(labRunFolder, "calls.jsonl");
   const earlier = readCalls(log).length;
   const result = await recover();
@@ -25,6 +32,10 @@ export async function assertSourceMovesOnce<T>(recover: () => Promise<T>): Promi
   ];
   printProgress(`parts of the source, by member: ${JSON.stringify({ uploaded, downloaded })}`);
   assert.deepEqual(countByMember("CreateMultipartUpload", "PutObject"), [1]);
-  assert.deepEqual([...new Set(downloaded)], uploaded);
+  const [parts = NaN] = uploaded;
+  assert.deepEqual(
+    downloaded.sort((a, b) => a - b),
+    [parts, parts, parts + probes],
+  );
   return result;
 }

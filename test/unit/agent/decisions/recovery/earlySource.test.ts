@@ -4,10 +4,10 @@ import type { AgentFacts } from "../../../../../scripts/agent/decisions/facts.ts
 import { nextAction } from "../../../../../scripts/agent/decisions/member/nextAction.ts";
 import {
   isChosenCopy,
-  isMajorityLost,
   planEarlyWork,
   selectSourcesToPrefetch,
 } from "../../../../../scripts/agent/decisions/recovery/earlySource.ts";
+import { isMajorityLost } from "../../../../../scripts/agent/decisions/recovery/quorumLoss.ts";
 import {
   attestation,
   clusterUid,
