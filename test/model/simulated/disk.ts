@@ -222,8 +222,9 @@ export async function withScratchFolder<T>(
 // What is in a data directory.
 
 /** The log is read by `readWalOrEmpty` below; faults record any other damage themselves. */
-export class Log {
-  readonly facts = undefined;
+export class CachedWalFacts {
+  readonly facts = (): Promise<undefined> => done(undefined);
+  readonly forget = (): void => undefined;
 }
 
 /** Only notices need these, and no decision depends on a notice. */
