@@ -190,11 +190,20 @@ function matchEarliestRequests(
   });
 }
 
-export const canHaveCreatedRevision = (
+export function canHaveCreatedRevision(
   { effects }: LoggedRequest,
   { changes }: RevisionChanges,
-): boolean =>
-  changes.every((change) => effects.some((effect) => doesOperationMatchChange(effect, change)));
+): boolean {
+  // Changes come in the order of their operations, so each search starts at the last match.
+  let place = 0;
+  return changes.every((change) => {
+    for (const end = place + effects.length; place < end; place += 1) {
+      const effect = effects[place % effects.length];
+      if (effect !== undefined && doesOperationMatchChange(effect, change)) return true;
+    }
+    return false;
+  });
+}
 
 /** Whether a request has a put whose outcome depends on what its key had before. */
 export const keepsValueOrLease = ({ effects }: LoggedRequest): boolean =>

@@ -152,19 +152,21 @@ async function collectNewestValues(
   let bytes = 0;
   for (const { bucket, after } of ranges) {
     if (bucket === undefined) continue;
-    for await (const item of bucket.from(encodeRevisionKey(BigInt(after) + 1n))) {
-      if (Number(parseRevisionKey(item.key)) > upTo) break;
-      const { key, value } = parseKeyValue(item.value, false);
-      // A restore marks its raised revision with an entry that has no key.
-      if (key === "" || !selects(key)) continue;
-      bytes -= newest.get(key)?.bytes ?? 0;
-      newest.delete(key);
-      if (item.key.length === tombstoneKeyBytes) continue;
-      const place = item.key.toString("latin1");
-      newest.set(key, { bucket, place, bytes: key.length + value.length });
-      bytes += key.length + value.length;
-      if (newest.size > 5 * keysResponseLimits.keys)
-        throw createTooManyKeysError(`more than ${newest.size - 1} keys`);
+    pages: for await (const page of bucket.pagesFrom(encodeRevisionKey(BigInt(after) + 1n))) {
+      for (const item of page) {
+        if (Number(parseRevisionKey(item.key)) > upTo) break pages;
+        const { key, value } = parseKeyValue(item.value, false);
+        // A restore marks its raised revision with an entry that has no key.
+        if (key === "" || !selects(key)) continue;
+        bytes -= newest.get(key)?.bytes ?? 0;
+        newest.delete(key);
+        if (item.key.length === tombstoneKeyBytes) continue;
+        const place = item.key.toString("latin1");
+        newest.set(key, { bucket, place, bytes: key.length + value.length });
+        bytes += key.length + value.length;
+        if (newest.size > 5 * keysResponseLimits.keys)
+          throw createTooManyKeysError(`more than ${newest.size - 1} keys`);
+      }
     }
   }
   if (newest.size > keysResponseLimits.keys || bytes > keysResponseLimits.bytes) {
