@@ -56,8 +56,7 @@ export async function runHistoryCommand(request: HistoryRequest): Promise<Histor
   const dueAt = Date.now() - 1000 * ((config.backup.journalSeconds ?? 0) + 60);
   return withLogArchive(async (bucket, cluster, workDir) => {
     const live = workDir.liveReading && { revision: workDir.liveReading.min, dueAt };
-    const liveRevisions = await findLiveRevisions(config);
-    return listKeyChanges(bucket, cluster, { ...request, live }, { ...workDir, liveRevisions });
+    return listKeyChanges(bucket, cluster, { ...request, live }, workDir);
   });
 }
 
@@ -135,7 +134,12 @@ async function withLogArchive<T>(
   // Read before the wait for the lock, so that the upload has had as much time as possible.
   const liveReading = await queryLiveReading(config);
   return withReplayWorkDir(config, bucket, async (workDir) =>
-    action(bucket, record, { ...workDir, liveReading, live: await findLiveDatabase(config) }),
+    action(bucket, record, {
+      ...workDir,
+      liveReading,
+      live: await findLiveDatabase(config),
+      liveRevisions: await findLiveRevisions(config),
+    }),
   );
 }
 

@@ -1,6 +1,6 @@
 /**
  * Finds a database that already holds the revisions of a part of the log archive, so that they need
- * no replay: a later backup, or a snapshot of this machine's etcd.
+ * no replay: a later backup, or this machine's etcd.
  */
 
 import { rm } from "node:fs/promises";
@@ -64,6 +64,46 @@ const defaultMinLogBytes = 2 * 2 ** 20;
 /** Replaying an entry takes about as long as matching this many with a database's revisions. */
 export const replayCostInEntries = 3;
 
+/** From this ratio of a backup to its log on, a replay or a snapshot is mostly work on old data. */
+const minBackupToLogRatio = 8;
+
+/** Rather than wait longer for the upload of etcd's newest entries, a short log is replayed. */
+const shortLogUploadSeconds = 5;
+
+const getLaterDatabasePath = (folder: string): string => join(folder, "later.db");
+
+/**
+ * Copies only the revisions since a large backup from this machine's etcd. Undefined if it lacks
+ * any of them, or if they are not much smaller than the backup.
+ */
+export async function fetchRevisionsSinceBackup(
+  { bucket, cluster, workDir }: HistorySources,
+  { backup, upTo }: LogWindow,
+): Promise<LaterDatabase | undefined> {
+  const { liveRevisions: live, liveReading, minLogBytes = defaultMinLogBytes } = workDir;
+  const { generation, index: start } = backup.rank;
+  if (live === undefined || liveReading?.generation !== generation) return undefined;
+  const end = Math.min(upTo, findGaplessLog(backup.rank, backup.journal).end.index);
+  if (liveReading.index - start > replayCostInEntries * (end - start)) return undefined;
+  const logBytes = sumArchivedLogBytes(backup.rank, backup.journal, end);
+  const file = getLaterDatabasePath(workDir.folder);
+  try {
+    const { bytes } = await bucket.head(backup.key);
+    if (bytes < minBackupToLogRatio * Math.max(logBytes, minLogBytes)) return undefined;
+    if (!(await live.hasRevision(backup.revision))) return undefined;
+    workDir.progress?.("reading the revisions since the backup");
+    await removeLaterDatabase(file);
+    const { index, revision } = await live.save({ after: backup.revision, upTo: Infinity }, file);
+    const seconds = logBytes < minLogBytes ? shortLogUploadSeconds : live.uploadSeconds;
+    // etcd may not have saved the index of its last entries, if they changed nothing.
+    const window = await waitForLogWindow(bucket, cluster, backup, Math.max(end, index), seconds);
+    return { file, revision, compactRevision: backup.revision, window };
+  } catch (error) {
+    await discardLaterDatabase(file, workDir, error);
+    return undefined;
+  }
+}
+
 /**
  * Fetches the oldest database that covers a window; undefined if a replay is the better way.
  *
@@ -76,7 +116,7 @@ export async function fetchLaterDatabase(
 ): Promise<LaterDatabase | undefined> {
   const { folder, minLogBytes = defaultMinLogBytes } = workDir;
   const { generation, index: start } = backup.rank;
-  const file = join(folder, "later.db");
+  const file = getLaterDatabasePath(folder);
   await removeLaterDatabase(file);
   const end = Math.min(upTo, findGaplessLog(backup.rank, backup.journal).end.index);
   const next = backups.findLast(({ rank }) => rank.generation === generation && rank.index >= end);

@@ -27,7 +27,12 @@ import { buildLeaderReportPrefix } from "../cluster/leaderReports.ts";
 import { findLastIndexWithinLimits, findGaplessLog } from "../cluster/logArchive.ts";
 import { compareLogPositions, type LogPosition } from "../cluster/logPosition.ts";
 import { findEndOfNextUpload, listEntryTimes } from "./commitTimes.ts";
-import { fetchLaterDatabase, type HistorySources, type HistoryWorkDir } from "./laterDatabase.ts";
+import {
+  fetchLaterDatabase,
+  fetchRevisionsSinceBackup,
+  type HistorySources,
+  type HistoryWorkDir,
+} from "./laterDatabase.ts";
 import {
   listLeaderObjects,
   listLeaderArchive,
@@ -194,7 +199,9 @@ async function readNearbyHistory(
   const revisions = (all: readonly AttributedRevision[]): AttributedRevision[] =>
     selectNearbyRevisions(all, point, selects);
   // A database that needs a replay of its compacted part saves little, and may cost a second one.
-  const later = await fetchLaterDatabase(search, window, true);
+  const later =
+    (await fetchRevisionsSinceBackup(search, window)) ??
+    (await fetchLaterDatabase(search, window, true));
   return readHistory(bucket, window, workDir, { revisions, point, selects }, later);
 }
 
