@@ -133,14 +133,12 @@ async function withLogArchive<T>(
   const { record } = await requireClusterRecord(bucket);
   // Read before the wait for the lock, so that the upload has had as much time as possible.
   const liveReading = await queryLiveReading(config);
-  return withReplayWorkDir(config, bucket, async (workDir) =>
-    action(bucket, record, {
-      ...workDir,
-      liveReading,
-      live: await findLiveDatabase(config),
-      liveRevisions: await findLiveRevisions(config),
-    }),
-  );
+  return withReplayWorkDir(config, bucket, async (workDir) => {
+    const status = await queryLiveStatus(config);
+    const live = findLiveDatabase(config, status);
+    const liveRevisions = findLiveRevisions(config, status);
+    return action(bucket, record, { ...workDir, liveReading, live, liveRevisions });
+  });
 }
 
 const getUploadSeconds = ({ backup }: MemberConfig): number => (backup.journalSeconds ?? 0) + 5;
@@ -149,16 +147,21 @@ const assertRoomForSnapshot = (config: MemberConfig, dbBytes: number): Promise<v
   assertFreeSpace({ dbBytes, quotaBytes: getQuotaBytes(config), copies: 1 });
 
 /** This machine's etcd, if it has a leader. It may be the leader: etcd itself has little to do. */
-async function findLiveRevisions(config: MemberConfig): Promise<HistoryWorkDir["liveRevisions"]> {
-  if ((await queryLiveStatus(config))?.leader === undefined) return undefined;
+function findLiveRevisions(
+  config: MemberConfig,
+  status: MemberStatus | undefined,
+): HistoryWorkDir["liveRevisions"] {
+  if (status?.leader === undefined) return undefined;
   const live = createLiveRevisions(config.address, (bytes) => assertRoomForSnapshot(config, bytes));
   return { ...live, uploadSeconds: getUploadSeconds(config) };
 }
 
 /** This machine's etcd, if it is a follower: a snapshot of the leader could slow the writes. */
-async function findLiveDatabase(config: MemberConfig): Promise<LiveDatabase | undefined> {
+function findLiveDatabase(
+  config: MemberConfig,
+  status: MemberStatus | undefined,
+): LiveDatabase | undefined {
   const { address } = config;
-  const status = await queryLiveStatus(config);
   if (status?.leader === undefined || status.leader === status.id) return undefined;
   return {
     index: Number(status.raftAppliedIndex),
