@@ -56,6 +56,9 @@ const chooseOutagePollSeconds = (waited: number): number => (waited < 240 ? 0.5 
 /** Seconds until the next round after an action, or while etcd writes its first log. */
 const afterActionPollSeconds = 0.2;
 
+/** Seconds until the next round after a step of a roll call, for which writes are stopped. */
+const afterRollCallStepSeconds = 0.02;
+
 /** Round interval for all other waits. It is short at first, as a volume may be about to attach. */
 const chooseWaitPollSeconds = (waited: number): number => (waited < 120 ? 0.5 : 5);
 
@@ -97,6 +100,7 @@ export async function runMainLoop(saveStatus: () => Promise<unknown>): Promise<s
       calm: healthyPollSeconds,
       alert: chooseOutagePollSeconds(waited),
       soon: afterActionPollSeconds,
+      now: afterRollCallStepSeconds,
       waiting: chooseWaitPollSeconds(waited),
     };
     await sleep(1000 * seconds[pace]);
@@ -105,9 +109,10 @@ export async function runMainLoop(saveStatus: () => Promise<unknown>): Promise<s
 
 /**
  * How soon the next round comes. `calm`: etcd runs and has a quorum. `alert`: there is no quorum,
- * or a roll call is open. `soon`: after an action. `waiting`: for something outside this member.
+ * or a roll call is open. `soon`: after an action. `now`: after a step of a roll call. `waiting`: for
+ * something outside this member.
  */
-type PollPace = "calm" | "alert" | "soon" | "waiting";
+type PollPace = "calm" | "alert" | "soon" | "now" | "waiting";
 
 class MemberAgent {
   readonly #machine: Machine;
@@ -270,7 +275,7 @@ class MemberAgent {
       default:
         this.#hasActed = true;
         this.#gatherer.dropCachedRecord();
-        return "soon";
+        return rollCallSteps.includes(action.kind) ? "now" : "soon";
     }
   }
 
@@ -288,6 +293,14 @@ class MemberAgent {
     }
   }
 }
+
+const rollCallSteps: readonly AgentAction["kind"][] = [
+  "callRoll",
+  "hold",
+  "attest",
+  "propose",
+  "setAside",
+];
 
 const fastPolledWaits: readonly Extract<AgentAction, { kind: "wait" }>["name"][] = [
   "rollCall",

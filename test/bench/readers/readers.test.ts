@@ -4,6 +4,7 @@
  */
 
 import assert from "node:assert/strict";
+import { join } from "node:path";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { formatTable } from "../../../scripts/cli/terminal/table.ts";
@@ -27,6 +28,8 @@ const pauseAfterLoadMs = 120_000;
 const changeAgeMs = 10_000;
 const maxEmptyDatabaseBytes = 16 * 2 ** 20;
 
+const deniedRunLog = join(import.meta.dirname, "deniedRun.txt");
+
 /** The commands other than `history`. Without `--confirm`, `revert` and `state repair` only read. */
 function listCommands(revision: number): Record<string, string> {
   const point = `--prefix ${changedKey} --before-revision ${revision}`;
@@ -45,6 +48,8 @@ function listCommands(revision: number): Record<string, string> {
     "backup download": "backup download",
     "state repair": "state repair",
     policy: "policy deploy --cluster shop --region eu-central-1 --account 123456789012",
+    "explain-denied": `explain-denied ${deniedRunLog}`,
+    completion: "completion bash",
     runbook: "runbook read-a-backup-locally",
   };
 }

@@ -18,7 +18,7 @@ import type {
   OwnMemberFacts,
 } from "../../../scripts/agent/decisions/facts.ts";
 import { nextAction } from "../../../scripts/agent/decisions/member/nextAction.ts";
-import { RecoveryCache, type ActionContext } from "../../../scripts/agent/recovery/context.ts";
+import type { ActionContext, RecoveryCache } from "../../../scripts/agent/recovery/context.ts";
 import { config } from "../../unit/agent/config.ts";
 import { allocateRoster } from "../etcd/addresses.ts";
 import { buildMachineIdentity } from "./agentClients.ts";
@@ -94,7 +94,7 @@ export class AgentMachine {
   readonly address: string;
   readonly volumeId: string;
   readonly agent: RootedAgent;
-  readonly processState = new RecoveryCache();
+  readonly processState: RecoveryCache;
   readonly bucket: Bucket;
   readonly #identity: ActionContext["machine"];
   readonly #etcdFolder: string;
@@ -109,6 +109,7 @@ export class AgentMachine {
     this.address = member.address;
     this.volumeId = member.volumeId;
     this.agent = loadAgentAtRoot(this.root);
+    this.processState = new this.agent.RecoveryCache();
     this.#identity = buildMachineIdentity(this.agent, name, s3);
     this.bucket = this.#identity.bucket;
     this.#etcdFolder = etcdFolder;

@@ -30,6 +30,7 @@ export * from "../../../scripts/agent/member/learner.ts";
 export * from "../../../scripts/agent/consistency/keyCheck.ts";
 export * from "../../../scripts/agent/consistency/peers.ts";
 export * from "../../../scripts/agent/member/runAction.ts";
+export * from "../../../scripts/agent/recovery/context.ts";
 export * from "../../../scripts/agent/recovery/newGeneration.ts";
 export * from "../../../scripts/agent/rollout/caRotation.ts";
 export * from "../../../scripts/agent/rollout/converge.ts";

@@ -6,7 +6,7 @@ import { destroyMachinesAndVolumes } from "../../../../lab/cli/fault/actions.ts"
 import type { Cluster } from "../../../e2e/faults/harness/cluster.ts";
 import { on } from "../../../e2e/faults/harness/machine.ts";
 import { underWriter, type Made, type Stage } from "../../../e2e/faults/harness/scenario.ts";
-import { untilAged } from "../../../e2e/faults/harness/volumes.ts";
+import { backdateFirstUse } from "../../../e2e/faults/harness/volumes.ts";
 import { destroyAllBut } from "../../../e2e/faults/scenarios/recovery.ts";
 import { now } from "../../../e2e/faults/writer/clock.ts";
 import { resumption } from "../../../e2e/faults/writer/judge.ts";
@@ -40,6 +40,12 @@ async function provideCluster(type: keyof typeof clusterSettings): Promise<Clust
   return (await (await sizeSuite.lab()).provideStack(clusterSettings[type])).cluster;
 }
 
+/** A roll call reads the WAL of every set-aside folder, so an earlier case would slow a later one. */
+async function removeSetAsideData(cluster: Cluster): Promise<void> {
+  for (const member of await cluster.members())
+    await on(member, ["sh", "-c", "rm -rf /var/lib/etcd/set-aside-*"]);
+}
+
 async function measureGapSeconds(
   cluster: Cluster,
   context: TestContext,
@@ -51,10 +57,8 @@ async function measureGapSeconds(
   if (act === loseAll) {
     await on((await cluster.roles()).leader, ["etcd-agent", "backup", "--reason", "manual"], 900);
   }
-  await untilAged(
-    cluster,
-    members.map((each) => each.name),
-  );
+  for (const member of members) await backdateFirstUse(cluster, member.name);
+  await removeSetAsideData(cluster);
   await waitForIdleUpkeep(members);
   const startedAt = Date.now();
   const { silenceSeconds } = await underWriter(
@@ -96,6 +100,7 @@ async function measureRestoreGapSeconds(cluster: Cluster, name: string): Promise
     (await must("etcd-cluster", args, { env: cluster.environment, timeoutSeconds: 900 })).stdout;
   const keys = await fillDatabase(cluster, 100 / 1024);
   const backup = await runCommand("backup", "create");
+  await removeSetAsideData(cluster);
   await waitForIdleUpkeep(await cluster.members());
   const writer = await cluster.writer(`${suitePrefix}writer/${Date.now()}/`, 3);
   try {
@@ -141,15 +146,22 @@ export function addBaselineCase(): void {
 export function addGapGrowthCase(): void {
   sizeSuite.step("lost-large", async (context) => {
     const cluster = await provideCluster("large");
-    const measure = (gibibytes: number): Promise<number> =>
+    const measure = (gibibytes: number, suffix = ""): Promise<number> =>
       measureGapSeconds(cluster, context, {
-        name: `lost-large-${gibibytes}`,
+        name: `lost-large-${gibibytes}${suffix}`,
         act: loseMajority,
         gibibytes,
       });
     const [empty, small, large] = [await measure(0), await measure(0.3), await measure(3)];
     const growth = (large - empty) / (small - empty);
     printProgress(`lost-large: the gap beyond an empty cluster's grows ${growth.toFixed(1)} times`);
+    const baseline = await measureBaselineAgent(cluster, async () => {
+      // Filling anew gives the baseline's survivor an equally long WAL.
+      await fillDatabase(cluster, 0);
+      return measure(3, "-baseline");
+    });
+    if (baseline !== undefined)
+      printProgress(`3 GiB: ${(large / baseline).toFixed(2)} of the baseline's gap`);
     assert.ok(growth > 0 && growth <= maxGapGrowth, `it grows ${growth} times`);
   });
 }

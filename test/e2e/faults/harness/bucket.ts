@@ -134,6 +134,10 @@ export class BucketView {
     await this.#s3.send(command);
   }
 
+  async overwrite(Key: string, Body: string): Promise<void> {
+    await this.#s3.putObject({ Bucket: this.#name, Key, Body });
+  }
+
   async rename(Key: string, to: string): Promise<void> {
     await this.#s3.copyObject({ Bucket: this.#name, Key: to, CopySource: `${this.#name}/${Key}` });
     await this.#s3.deleteObject({ Bucket: this.#name, Key });

@@ -34,12 +34,26 @@ export async function volumesOf(cluster: Cluster, member: string): Promise<strin
  */
 export async function untilAged(cluster: Cluster, names: readonly string[]): Promise<void> {
   for (const name of names) {
-    const [volumeId = ""] = await volumesOf(cluster, name);
-    const { value: since } = await waitFor(`the first use of ${name}'s volume`, 90, async () =>
-      cluster.bucketView().writtenAt(bucketKeys.firstUse(name, volumeId)),
-    );
-    await sleep(Math.max(0, since + 301_000 - Date.now()));
+    const { since } = await waitForFirstUse(cluster, name);
+    await sleep(Math.max(0, since + certainAgeMs - Date.now()));
   }
+}
+
+/** Has the same effect on a volume's loss as `untilAged`, without the wait. */
+export async function backdateFirstUse(cluster: Cluster, name: string): Promise<void> {
+  const { key, since } = await waitForFirstUse(cluster, name);
+  await cluster.bucketView().overwrite(key, `${new Date(since - certainAgeMs).toISOString()}\n`);
+}
+
+const certainAgeMs = 301_000;
+
+async function waitForFirstUse(cluster: Cluster, name: string) {
+  const [volumeId = ""] = await volumesOf(cluster, name);
+  const key = bucketKeys.firstUse(name, volumeId);
+  const { value: since } = await waitFor(`the first use of ${name}'s volume`, 90, async () =>
+    cluster.bucketView().writtenAt(key),
+  );
+  return { key, since };
 }
 
 /**
