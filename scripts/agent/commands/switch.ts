@@ -197,6 +197,6 @@ export async function switchGeneration(
       const who = next.kind === "wait" ? next.members.join(", ") : "the members";
       throw new Error(`${who} did not stop for the restore within ${request.timeoutSeconds} s`);
     }
-    await sleep(250);
+    await sleep(100);
   }
 }

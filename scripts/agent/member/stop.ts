@@ -24,7 +24,7 @@ export async function holdEtcdForRollCall(epoch: number): Promise<void> {
     await withFailpoints("hold:held", () => writeFileDurably(paths.held, `${epoch}\n`));
   }
   // Use a short timeout: a leader would try for 7 s to hand over to members that have stopped.
-  await withFailpoints("hold:stop", () => stopEtcd(1500));
+  await withFailpoints("hold:stop", () => stopEtcd(500));
 }
 
 /** Removes the `held` file, so that etcd may start. Throws unless its roll call is over. */

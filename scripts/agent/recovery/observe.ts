@@ -12,6 +12,7 @@ import type {
   RollCallFacts,
   OwnMemberFacts,
 } from "../decisions/facts.ts";
+import { isRestoreRequested } from "../decisions/recovery/operatorRestore.ts";
 import type { RecoveryCache } from "./context.ts";
 import { readOwnReport } from "./rollCall.ts";
 
@@ -83,13 +84,17 @@ export class RollCallObserver {
   }
 
   async #read(
-    { member }: OwnMemberFacts,
+    { member, restoreRequest }: OwnMemberFacts,
     record: ClusterRecord,
     { quorum }: LiveEtcdFacts,
   ): Promise<Pick<RollCallFacts, "reports" | "attestations" | "previous" | "backups">> {
     if (record.phase === "rollCall") {
       const attestations = await readAttestations(this.#store, record, record.epoch);
-      if (attestations.length < record.roster.length) {
+      // An operator's restore chooses the copy itself, so a listing would only prolong the outage.
+      if (
+        attestations.length < record.roster.length ||
+        isRestoreRequested(restoreRequest, record)
+      ) {
         return { ...emptyRollCall, attestations };
       }
       const needed = listNeededReporters(attestations, record);

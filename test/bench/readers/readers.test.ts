@@ -10,7 +10,6 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { formatTable } from "../../../scripts/cli/terminal/table.ts";
 import { Cluster } from "../../e2e/faults/harness/cluster.ts";
 import { etcdctl } from "../../e2e/faults/harness/machine.ts";
-import { eventually } from "../../support/poll.ts";
 import { baselineBundle, measureBaselineAgent } from "../baseline.ts";
 import { fillDatabase, suitePrefix, writeBulk } from "../size/harness/data.ts";
 import { clusterSettings, SizeLab, sizeStack } from "../size/harness/lab.ts";
@@ -26,7 +25,6 @@ const changeCount = 3;
 const pauseAfterLoadMs = 120_000;
 /** The changes precede `history` by this much, so that the log archive has them. */
 const changeAgeMs = 10_000;
-const maxEmptyDatabaseBytes = 16 * 2 ** 20;
 
 const deniedRunLog = join(import.meta.dirname, "deniedRun.txt");
 
@@ -86,19 +84,6 @@ function formatCosts(costs: readonly CommandCost[]): string {
   );
 }
 
-/** A follower may still be compacting when it is first defragmented, and then stays large. */
-async function emptyAllDatabases(cluster: Cluster): Promise<void> {
-  await fillDatabase(cluster, 0);
-  for (const member of await cluster.members()) {
-    const defragment = async (): Promise<void> => {
-      await etcdctl(member, "defrag");
-      const status = await etcdctl(member, "endpoint", "status", "--write-out=fields");
-      assert.ok(Number(/^"DBSize" : (\d+)$/m.exec(status)?.[1]) < maxEmptyDatabaseBytes, status);
-    };
-    await eventually(defragment, 120, 2000);
-  }
-}
-
 async function readHourOfHistory({ cluster }: Stage): Promise<void> {
   assert.ok((await timeCommand(cluster, "history --since 1h")).isAnswered);
 }
@@ -128,7 +113,7 @@ test("the commands that read", async (t) => {
       await runUnderWriter({ ...definition, act: readHourOfHistory }, stack);
     });
 
-    await emptyAllDatabases(cluster);
+    await fillDatabase(cluster, 0);
     const keys = scaleSize(1_000_000);
     const load = { keys, puts: keys, valueBytes: 64, clients: 6, putsPerRequest: 128 };
     await writeBulk(cluster, { ...load, prefix: `${suitePrefix}million/` });

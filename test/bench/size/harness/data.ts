@@ -70,7 +70,15 @@ async function clearData(cluster: Cluster): Promise<void> {
   await runEtcdctl(leader, "del", suitePrefix, "--prefix");
   const revision = await readField(cluster, "Revision", "put", `${suitePrefix}cleared`, "yes");
   await runEtcdctl(leader, "compact", "--physical", String(revision));
-  for (const member of [leader, ...followers]) await runEtcdctl(member, "defrag");
+  // A follower may still be compacting when it is first defragmented, and then stays large.
+  for (const member of [leader, ...followers])
+    await eventually(() => shrinkDatabase(member), 120, 2000);
+}
+
+async function shrinkDatabase(member: LabMember): Promise<void> {
+  await runEtcdctl(member, "defrag");
+  const status = await runEtcdctl(member, "endpoint", "status", "--write-out=fields");
+  assert.ok(Number(/^"DBSize" : (\d+)$/m.exec(status)?.[1]) < maxLeftoverBytes, status);
 }
 
 /** Brings the database to a size, reusing what it has. Returns the number of keys in the fill. */

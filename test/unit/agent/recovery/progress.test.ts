@@ -94,6 +94,17 @@ describe("a roll call stalls", () => {
     expect([await countListingsAt(10_001), await countListingsAt(10_002)]).toEqual([3, 3]);
   });
 
+  it("without listing the backups during an operator's restore, until that is abandoned", async () => {
+    const list = jest.fn(() => Promise.resolve([]));
+    const stopped = new RollCallObserver(store, new RecoveryCache(), list);
+    const countListings = async (isAbandoned: boolean) => {
+      const restoreRequest = { generation: called.generation, token: "t", isAbandoned };
+      await stopped.observe({ ...facts().self, restoreRequest }, present(called), live);
+      return list.mock.calls.length;
+    };
+    expect([await countListings(false), await countListings(true)]).toEqual([0, 1]);
+  });
+
   it("when the same work fails again and again", async () => {
     await work(12);
     expect(await stalledAfter(0)).toBe(23);
