@@ -1,7 +1,8 @@
 /** Takes a snapshot of the running etcd, and restores one into a data directory. */
 
-import { mkdir, readdir } from "node:fs/promises";
+import { mkdir, open, readdir } from "node:fs/promises";
 import { dirname, join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 
 import { readFileSize } from "../os/files.ts";
 import {
@@ -40,12 +41,33 @@ export async function saveSnapshot(
 }
 
 const defragPollMs = 250;
+const flushPauseMs = 50;
+
+/**
+ * Flushes a snapshot while etcdctl writes it. Otherwise etcdctl's one fsync at the end fills the
+ * disk's queue with the whole database, and etcd's own fsync waits behind it.
+ */
+async function flushUntilAborted(file: string, signal: AbortSignal): Promise<void> {
+  while (!signal.aborted) {
+    await sleep(flushPauseMs);
+    // The file may not exist yet, and etcdctl reports a failed write itself.
+    await open(`${file}.part`)
+      .then((handle) => handle.datasync().finally(() => handle.close()))
+      .catch(() => undefined);
+  }
+}
 
 export async function saveSnapshotUnlessDefragmenting(
   address: string,
   file: string,
 ): Promise<void> {
-  await runUnlessDefragmenting((signal) => saveSnapshot(address, file, signal));
+  const saved = new AbortController();
+  void flushUntilAborted(file, saved.signal);
+  try {
+    await runUnlessDefragmenting((signal) => saveSnapshot(address, file, signal));
+  } finally {
+    saved.abort();
+  }
 }
 
 /**
