@@ -7,7 +7,7 @@ import * as pulumi from "@pulumi/pulumi";
 import { hashFile as hashFileCached } from "./components/artifacts/fileHash.ts";
 import { errorMessage } from "./components/contract/util/errorMessage.ts";
 import type { SettingProblem } from "./components/contract/util/problems.ts";
-import type { EtcdClusterArgs } from "./components/index.ts";
+import type { ParsedArgs } from "./components/parsedArgs.ts";
 import { pickSettings } from "./components/plan/settings/entry.ts";
 import { resolveClusterOptions, type ClusterOptions } from "./components/plan/settings/options.ts";
 import { parseSettings, dropFollowOnProblems } from "./components/plan/settings/parse.ts";
@@ -25,7 +25,7 @@ import { formatConfigProblems } from "./scripts/program/configMessage.ts";
 export interface StackConfig {
   /** Logical name of the component. It is also the cluster's name unless `clusterName` is set. */
   name: string;
-  args: EtcdClusterArgs;
+  args: ParsedArgs;
 }
 
 /**
@@ -128,7 +128,7 @@ export function parseStackConfig(
     ),
   ];
   return {
-    config: { name: componentName, args: args as EtcdClusterArgs },
+    config: { name: componentName, args: args as ParsedArgs },
     problems: [
       ...misplacedKeyProblems,
       ...found.map((each) => ({ ...each, path: toStackConfigKey(each.path) })),

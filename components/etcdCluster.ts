@@ -1,16 +1,13 @@
 /** The `EtcdCluster` component: validates the arguments and assembles the five parts. */
 
-/* eslint-disable @typescript-eslint/no-unsafe-declaration-merging -- the constructor sets all outputs */
-
 import * as pulumi from "@pulumi/pulumi";
 
 import { validateClusterArgs } from "./assembly/checks.ts";
 import { startSafetyCheck, createClusterContext, type ClusterContext } from "./assembly/context.ts";
 import { createBucketReplica, createFirewall, createKmsKey } from "./assembly/foundation.ts";
-import { assignOutputs } from "./assembly/outputs.ts";
 import { keepKnownOutputs, preserveOutputs, readPreviousOutputs } from "./engine/lastRun.ts";
 import { withholdUntil } from "./engine/order.ts";
-import type { ClientCertificateOptions, EtcdClusterInputs } from "./etcdClusterInputs.ts";
+import type { ClientCertificateOptions, EtcdClusterArgs } from "./etcdClusterArgs.ts";
 import { resolveExistingSubnets } from "./guards/existingSubnets.ts";
 import { getDefaultProviderRegion } from "./guards/providerRegion.ts";
 import { ReplacementGuard } from "./guards/replacements.ts";
@@ -125,12 +122,30 @@ export class EtcdCluster extends pulumi.ComponentResource {
   readonly viewerPolicy!: pulumi.Output<string>;
   /** An IAM policy, JSON, for people on call; it reads backups and replaces machines. */
   readonly operatorPolicy!: pulumi.Output<string>;
+  /** DNS name of the load balancer; empty without one. */
+  readonly loadBalancerDnsName!: pulumi.Output<string>;
+  /** Id of the load balancer's hosted zone, for an alias record; empty without one. */
+  readonly loadBalancerZoneId!: pulumi.Output<string>;
+  /** Id of the hosted zone with the members' names; empty with `hostedZone: "none"`. */
+  readonly hostedZoneId!: pulumi.Output<string>;
+  /** ARN of the backup bucket. */
+  readonly backupBucketArn!: pulumi.Output<string>;
+  /** ARN of the KMS key, for readers of backups or of a `parameterName`. */
+  readonly kmsKeyArn!: pulumi.Output<string>;
+  /** Id of the members' security group. */
+  readonly memberSecurityGroup!: pulumi.Output<string>;
+  /** Id of the load balancer's security group, which exists even without a load balancer. */
+  readonly loadBalancerSecurityGroup!: pulumi.Output<string>;
+  /** Ids of the public subnets by zone; empty if `existingNetwork` has none. */
+  readonly publicSubnetIds!: Readonly<Record<string, pulumi.Output<string>>>;
+  /** Ids of the private subnets' route tables by zone; empty with `existingNetwork`. */
+  readonly privateRouteTableIds!: Readonly<Record<string, pulumi.Output<string>>>;
   /** Every member's health at its last verification; resolves only after all are verified. */
   readonly health!: pulumi.Output<MemberHealth[]>;
 
   constructor(
     name: string,
-    args: EtcdClusterInputs,
+    args: EtcdClusterArgs,
     opts?: pulumi.ComponentResourceOptions,
     /** @internal Set by this repository's program, which reports unused config keys itself. */
     origin?: { readonly fromStackConfig: boolean },
@@ -146,7 +161,7 @@ export class EtcdCluster extends pulumi.ComponentResource {
       replacements,
     );
     nodeGroupsByCluster.set(this, group);
-    assignOutputs(this, {
+    Object.assign(this, {
       ...getNodeGroupInternals(group).outputs,
       backupCopy,
     } satisfies EtcdClusterOutputs);
@@ -170,29 +185,6 @@ export class EtcdCluster extends pulumi.ComponentResource {
     }
     return group.issueClientCertificate(consumer, options);
   }
-}
-
-// Add new outputs here: TypeScript lets a subclass's accessor override a property of an interface,
-// but not one of a class. `assignOutputs` sets them.
-export interface EtcdCluster {
-  /** DNS name of the load balancer; empty without one. */
-  readonly loadBalancerDnsName: pulumi.Output<string>;
-  /** Id of the load balancer's hosted zone, for an alias record; empty without one. */
-  readonly loadBalancerZoneId: pulumi.Output<string>;
-  /** Id of the hosted zone with the members' names; empty with `hostedZone: "none"`. */
-  readonly hostedZoneId: pulumi.Output<string>;
-  /** ARN of the backup bucket. */
-  readonly backupBucketArn: pulumi.Output<string>;
-  /** ARN of the KMS key, for readers of backups or of a `parameterName`. */
-  readonly kmsKeyArn: pulumi.Output<string>;
-  /** Id of the members' security group. */
-  readonly memberSecurityGroup: pulumi.Output<string>;
-  /** Id of the load balancer's security group, which exists even without a load balancer. */
-  readonly loadBalancerSecurityGroup: pulumi.Output<string>;
-  /** Ids of the public subnets by zone; empty if `existingNetwork` has none. */
-  readonly publicSubnetIds: Readonly<Record<string, pulumi.Output<string>>>;
-  /** Ids of the private subnets' route tables by zone; empty with `existingNetwork`. */
-  readonly privateRouteTableIds: Readonly<Record<string, pulumi.Output<string>>>;
 }
 
 /** Lists the subnets of `existingNetwork` by zone, and makes the safety check wait for their check. */

@@ -4,35 +4,27 @@ export type { AccessControlOptions, KeyPermission } from "./contract/access/acce
 export { OperatorRole, type OperatorOptions } from "./contract/access/operatorOptions.ts";
 export { EtcdCluster } from "./etcdCluster.ts";
 export type {
-  BackupArgs,
-  BackupCopyArgs,
-  BastionOptions,
-  EtcdClusterArgs,
-  ExistingNetworkArgs,
-  MonitoringArgs,
-} from "./etcdClusterArgs.ts";
-export type {
   ArtifactsArgs,
-  BackupCopyInputs,
-  BackupInputs,
-  BastionInputs,
+  BackupCopyArgs,
+  BackupArgs,
+  BastionOptions,
   ClientCertificateOptions,
   CompactionArgs,
-  EtcdClusterInputs,
-  ExistingNetworkInputs,
+  EtcdClusterArgs,
+  ExistingNetworkArgs,
   ExistingSubnetsArgs,
-  MonitoringInputs,
+  MonitoringArgs,
   RecoveryArgs,
-} from "./etcdClusterInputs.ts";
+} from "./etcdClusterArgs.ts";
 export type { EtcdMemoryArgs } from "./etcdMemoryArgs.ts";
-export type { MachinesArgs, MachinesInputs } from "./machinesArgs.ts";
+export type { MachinesArgs } from "./machinesArgs.ts";
 export { withEtcdMocks } from "./mocks.ts";
 export { BackupBucket, type BackupBucketArgs } from "./parts/backupBucket.ts";
 export { EtcdNodeGroup } from "./parts/etcdNodeGroup.ts";
-export type { EtcdNodeGroupArgs, EtcdNodeGroupInputs } from "./parts/etcdNodeGroupArgs.ts";
+export type { EtcdNodeGroupArgs } from "./parts/etcdNodeGroupArgs.ts";
 export { LoadBalancer } from "./parts/loadBalancer.ts";
-export type { LoadBalancerArgs, LoadBalancerInputs } from "./parts/loadBalancerArgs.ts";
-export { Network, type NetworkArgs, type NetworkInputs } from "./parts/network.ts";
+export type { LoadBalancerArgs } from "./parts/loadBalancerArgs.ts";
+export { Network, type NetworkArgs } from "./parts/network.ts";
 export {
   TlsAuthority,
   type CertificateAndKey,

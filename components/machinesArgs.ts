@@ -3,7 +3,7 @@
 import type * as pulumi from "@pulumi/pulumi";
 
 /** Your own software, permissions and security groups, on the members and the cluster's bastion. */
-export interface MachinesInputs {
+export interface MachinesArgs {
   /**
    * Text of a script that root runs once on each new machine, for instance to install an agent. At
    * most 4,096 bytes. etcd does not wait for it, and it is ended after 15 minutes. It is stored in
@@ -14,10 +14,4 @@ export interface MachinesInputs {
   policyArns?: pulumi.Input<pulumi.Input<string>[]> | undefined;
   /** Ids of further security groups for every machine, at most 3. Defaults to none. */
   securityGroupIds?: pulumi.Input<string>[] | undefined;
-}
-
-/** `MachinesInputs` with a plain script and plain policies. */
-export interface MachinesArgs extends MachinesInputs {
-  bootScript?: string | undefined;
-  policyArns?: string[] | undefined;
 }

@@ -12,9 +12,10 @@ import { fetchAndVerifyArtifacts } from "../artifacts/downloads.ts";
 import { markAsRunError } from "../engine/refusal.ts";
 import { isMocked } from "../engine/runtime.ts";
 import type { EtcdClusterArgs } from "../etcdClusterArgs.ts";
-import type { EtcdClusterInputs } from "../etcdClusterInputs.ts";
+import type { ParsedArgs } from "../parsedArgs.ts";
 import { resolveArtifact } from "../artifacts/machineFiles.ts";
 import { resolveArtifactSources } from "../plan/machine/artifacts.ts";
+import type { EarlyOptions } from "../plan/settings/lateValues.ts";
 import { parseSettings, dropFollowOnProblems } from "../plan/settings/parse.ts";
 import {
   resolveClusterOptions,
@@ -45,19 +46,19 @@ type RequiredPlainValues<Value> = [Extract<Value, string>] extends [never]
 type AssertSameType<One extends Other, Other extends Again, Again = One> = [One, Other];
 
 /**
- * Fails to compile if `EtcdClusterInputs` and the settings table differ in a name or type, at any
+ * Fails to compile if `EtcdClusterArgs` and the settings table differ in a name or type, at any
  * depth.
  * @public
  */
 export type AssertArgsMatchSettings = AssertSameType<
-  RequiredPlainValues<EtcdClusterInputs>,
+  RequiredPlainValues<EtcdClusterArgs>,
   RequiredPlainValues<ClusterOptions>
 >;
 
 /** Validated arguments, both as given and with defaults applied. */
 export interface ValidatedArgs {
   /** The arguments without defaults. Read values that may be Pulumi outputs from here. */
-  readonly args: EtcdClusterArgs;
+  readonly args: ParsedArgs;
   readonly options: ResolvedClusterOptions;
 }
 
@@ -71,7 +72,7 @@ export interface ValidatedInputs extends ValidatedArgs {
  */
 export function validateClusterArgs(
   name: string,
-  given: EtcdClusterInputs,
+  given: EtcdClusterArgs,
   providerRegion: string | undefined,
 ): ValidatedInputs {
   return validateWithOutputs(
@@ -97,7 +98,7 @@ function validatePlainArgs(
   const unknown = args.region === "" ? [unknownRegionProblem] : [];
   const broken = [...parsed.problems, ...dropFollowOnProblems(unknown, parsed.problems)];
   report([...broken, ...dropFollowOnProblems(found, broken)]);
-  return { args: args as EtcdClusterArgs, options };
+  return { args: args as ParsedArgs, options };
 }
 
 export const unknownRegionProblem: SettingProblem = {
@@ -124,7 +125,7 @@ export function throwOnInvalidArgs(problems: readonly SettingProblem[]): void {
 
 /** Checks the host that runs Pulumi for missing or corrupt artifacts and a dead SSH agent. */
 export async function checkDeployHost(
-  options: ResolvedClusterOptions,
+  options: EarlyOptions,
   etcdVersion: string,
 ): Promise<SettingProblem[]> {
   const wrong = validateArtifactSources(options, etcdVersion);

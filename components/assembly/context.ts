@@ -19,6 +19,7 @@ import {
   unresolvedOutputPlaceholder,
   type FlatSettings,
 } from "../plan/settings/flatten.ts";
+import type { EarlyOptions } from "../plan/settings/lateValues.ts";
 import { listMemoryWarnings } from "../plan/settings/memoryWarnings.ts";
 import { listDefaultTagWarnings } from "../plan/settings/defaultTags.ts";
 import {
@@ -41,7 +42,8 @@ import type { ReplacementGuard } from "../guards/replacements.ts";
 import { describeRun } from "../guards/runInputs.ts";
 
 /** The inputs that every part needs, whether it is standalone or inside an `EtcdCluster`. */
-export interface PartContext extends ValidatedArgs {
+export interface PartContext extends Pick<ValidatedArgs, "args"> {
+  readonly options: EarlyOptions;
   readonly names: ReturnType<typeof buildPhysicalNames>;
   readonly tags: Record<string, pulumi.Input<string>>;
   /** A `dependsOn` value that fails if the safety check refuses the change. */
@@ -67,7 +69,7 @@ export function buildNamesAndTags({
 }
 
 /** The inputs that all parts of one cluster share. */
-export interface ClusterContext extends PartContext, AwsAccountInfo, ValidatedInputs {
+export interface ClusterContext extends PartContext, AwsAccountInfo, Pick<ValidatedInputs, "late"> {
   /** The component's logical name, which prefixes the names of its children. */
   readonly name: string;
   /** The `EtcdCluster`, or a standalone `EtcdNodeGroup`. */

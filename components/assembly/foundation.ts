@@ -11,7 +11,7 @@ import { BackupBucketReplica, type BackupBucketReplicaArgs } from "../resources/
 import { ClusterKmsKey } from "../resources/clusterKey.ts";
 import { Firewall } from "../resources/firewall.ts";
 import type { NetworkResources } from "../resources/network.ts";
-import type { ResolvedClusterOptions } from "../plan/settings/options.ts";
+import type { EarlyOptions } from "../plan/settings/lateValues.ts";
 import type { CertificateIssuer } from "../resources/tlsAuthority.ts";
 import type { AwsAccountInfo, ClusterContext, PartContext } from "./context.ts";
 
@@ -52,7 +52,7 @@ export function createBucketReplica(
 }
 
 /** Whether the cluster creates its own SNS topic for alarms. */
-function createsAlarmTopic({ monitoring }: ResolvedClusterOptions): boolean {
+function createsAlarmTopic({ monitoring }: EarlyOptions): boolean {
   return monitoring.enabled && monitoring.topicArn === undefined;
 }
 

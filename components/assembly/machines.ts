@@ -73,7 +73,7 @@ export function createMachines(
     tags,
     extraTags: extra,
   };
-  const extraGroupIds = [...new Set(args.machines?.securityGroupIds)];
+  const extraGroupIds = [...new Set<pulumi.Input<string>>(args.machines?.securityGroupIds)];
   const imageFor = createAmiSelector(context);
   const bastion = options.bastion.create
     ? new Bastion(

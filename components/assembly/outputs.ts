@@ -116,14 +116,3 @@ export function collectClusterOutputs(
     health: nodes.health,
   };
 }
-
-/**
- * Sets a component's outputs, except those for which a subclass has an accessor or a method. Such a
- * subclass may be older than the output, and its member must keep working.
- */
-export function assignOutputs(component: pulumi.ComponentResource, outputs: object): void {
-  const free = Object.entries(outputs).filter(
-    ([name]) => Object.hasOwn(component, name) || !(name in component),
-  );
-  Object.assign(component, Object.fromEntries(free));
-}

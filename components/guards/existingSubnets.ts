@@ -5,12 +5,11 @@ import * as pulumi from "@pulumi/pulumi";
 import { errorMessage } from "../contract/util/errorMessage.ts";
 import { formatProblem, type SettingProblem } from "../contract/util/problems.ts";
 import * as aws from "../engine/aws.ts";
-import { awaitOrReportDeadlock } from "../engine/deadlock.ts";
 import { applyEvenIfUnknown, resolveIfKnown } from "../engine/knownValues.ts";
-import { abortOnProblems, abortProgram, formatRefusal } from "../engine/refusal.ts";
+import { abortOnProblems } from "../engine/refusal.ts";
 import { isMocked } from "../engine/runtime.ts";
 import type { ExistingNetworkArgs } from "../etcdClusterArgs.ts";
-import type { ExistingNetworkInputs } from "../etcdClusterInputs.ts";
+import type { ZonedNetwork } from "../parsedArgs.ts";
 import type { ExistingCluster } from "../plan/changes/placement.ts";
 import {
   checkSubnetLocation,
@@ -18,6 +17,7 @@ import {
   type SubnetLookup,
 } from "../plan/network/existingSubnets.ts";
 import { checkEc2ResourceId } from "../plan/settings/validateNetwork.ts";
+import { resolveOutputParts } from "./outputParts.ts";
 
 type ListName = "privateSubnetIds" | "publicSubnetIds";
 
@@ -41,9 +41,9 @@ interface ResolvedSearch extends Omit<SubnetSearch, "running"> {
  * if a subnet is refused, so everything that uses the network must wait for it.
  */
 export function resolveExistingSubnets(
-  given: ExistingNetworkInputs,
+  given: ExistingNetworkArgs,
   search: SubnetSearch,
-): { network: ExistingNetworkArgs; checked: Promise<void> } {
+): { network: ZonedNetwork; checked: Promise<void> } {
   const { vpcId, subnets = [], privateSubnetIds, publicSubnetIds } = given;
   const resolved = resolveSearch(search, vpcId);
   if (privateSubnetIds === undefined) {
@@ -90,7 +90,7 @@ async function reportMisplaced(problems: SettingProblem[], search: ResolvedSearc
 }
 
 async function checkEntries(
-  subnets: ExistingNetworkArgs["subnets"],
+  subnets: ZonedNetwork["subnets"],
   search: ResolvedSearch,
 ): Promise<void> {
   // Users' mocks may refuse calls that they do not know, or give every subnet the same zone.
@@ -116,24 +116,15 @@ async function readList(
   path: string,
   list: pulumi.Input<pulumi.Input<string>[]>,
 ): Promise<ListSource[]> {
-  const read = async (given: unknown): Promise<ListSource> => {
-    const input = pulumi.output({ value: given });
-    if (await pulumi.isSecret(input)) {
-      const rule = "it is a secret, but subnets' ids appear in messages";
-      abortOnProblems([{ path, rule, remedy: "wrap it in pulumi.unsecret" }]);
-    }
-    const known = await resolveIfKnown(input);
-    if (known === undefined) return { input, ids: undefined };
-    const values: unknown[] = [known.value].flat();
-    const ids = values.map((id) => (typeof id === "string" ? id.trim() : ""));
+  const parts: unknown[] = Array.isArray(list) ? list : [list];
+  const { known, problems } = await resolveOutputParts(path, parts);
+  abortOnProblems(problems);
+  return known.map((each, index) => {
+    const input = pulumi.output({ value: parts[index] });
+    if (each === undefined) return { input, ids: undefined };
+    const ids = [each.value].flat().map((id) => (typeof id === "string" ? id.trim() : ""));
     if (!isMocked()) abortOnProblems(ids.flatMap((id) => checkEc2ResourceId(path, id, "subnet")));
     return { input, ids: ids.filter((id) => id !== "") };
-  };
-  const sources = Promise.all((Array.isArray(list) ? list : [list]).map(read));
-  return awaitOrReportDeadlock(sources, () => {
-    const rule = "this output never resolves. Most likely it depends on this component";
-    const remedy = "take the subnets from a resource that does not depend on the component";
-    return abortProgram(formatRefusal([{ path, rule, remedy }]));
   });
 }
 

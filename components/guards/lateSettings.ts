@@ -3,23 +3,17 @@
  * The constructor validates with placeholders. The safety check then awaits the outputs and
  * validates again, so records and messages have the real values.
  *
- * Resources read these settings through `LateSettings`, never from `options`; those that are named
- * after a value are constructed late. Only ids and ARNs depend on their source: before Pulumi
- * replaces a source, it would delete the desired states that depend on it.
+ * Resources read these settings through `LateSettings`, because `EarlyOptions` hides them; those
+ * that are named after a value are constructed late. Only ids and ARNs depend on their source:
+ * before Pulumi replaces a source, it would delete the desired states that depend on it.
  */
 
 import * as pulumi from "@pulumi/pulumi";
 
 import type { SettingProblem } from "../contract/util/problems.ts";
-import { awaitOrReportDeadlock } from "../engine/deadlock.ts";
-import { applyEvenIfUnknown, resolveIfKnown } from "../engine/knownValues.ts";
+import { applyEvenIfUnknown } from "../engine/knownValues.ts";
 import { addLateChildren } from "../engine/lateResource.ts";
-import {
-  abortOnProblems,
-  abortProgram,
-  formatRefusal,
-  noteSettingWithSource,
-} from "../engine/refusal.ts";
+import { abortOnProblems, noteSettingWithSource } from "../engine/refusal.ts";
 import { isMocked } from "../engine/runtime.ts";
 import { getValueAtPath } from "../plan/settings/entry.ts";
 import type { FlatSettings } from "../plan/settings/flatten.ts";
@@ -38,6 +32,7 @@ import {
 } from "../plan/settings/lateValues.ts";
 import type { ResolvedClusterOptions } from "../plan/settings/options.ts";
 import { isUnresolvedValue, splitListText } from "../plan/settings/schemas.ts";
+import { resolveOutputParts } from "./outputParts.ts";
 
 export type ProblemReporter = (problems: readonly SettingProblem[]) => void;
 
@@ -232,34 +227,22 @@ async function resolveSetting(
   given: LateSetting,
 ): Promise<{ setting: LateSetting; problems: SettingProblem[] }> {
   const { path } = given;
-  const resolvePart = async (part: unknown): Promise<unknown> => {
-    const known = (await resolveIfKnown([part])) as unknown[] | undefined;
+  const { known, problems: secrecyProblems } = await resolveOutputParts(path, given.parts);
+  const parts = known.map((each, index) =>
     // A unit test's mocks leave out most outputs of other resources.
-    return known === undefined || (known[0] === undefined && isMocked()) ? part : known[0];
-  };
-  const parts = await awaitOrReportDeadlock(Promise.all(given.parts.map(resolvePart)), () =>
-    abortProgram(formatRefusal([{ path, ...deadlockProblem }])),
+    each === undefined || (each.value === undefined && isMocked())
+      ? given.parts[index]
+      : each.value,
   );
   const setting = { ...given, parts };
-  const isSecret = await pulumi.isSecret(pulumi.output(given.parts));
   const isMissing = hasUnknownPart(setting) && !pulumi.runtime.isDryRun() && !isMocked();
   const problems = [
-    ...(isSecret ? [{ path, ...secretProblem }] : []),
+    ...secrecyProblems,
     ...(isMissing ? [{ path, ...missingSourceProblem }] : []),
     ...checkValuesPresent(given, setting),
   ];
   return { setting, problems };
 }
-
-const deadlockProblem = {
-  rule: "this output never resolves. Most likely it depends on this component, which creates nothing until it has checked the value",
-  remedy: "take the value from a resource that does not depend on the component",
-};
-
-const secretProblem = {
-  rule: "it is a secret, but would be in plain text in AWS, in Pulumi's state and in messages",
-  remedy: "if that does no harm, pass it through `pulumi.unsecret`",
-};
 
 const missingSourceProblem = {
   rule: "it comes from a resource that has failed or was left out, so this run cannot be checked",

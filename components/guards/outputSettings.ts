@@ -6,13 +6,13 @@ import * as pulumi from "@pulumi/pulumi";
 
 import { resolveIfKnown } from "../engine/knownValues.ts";
 import { abortOnProblems } from "../engine/refusal.ts";
-import type { EtcdClusterArgs } from "../etcdClusterArgs.ts";
+import type { ParsedArgs } from "../parsedArgs.ts";
 import { isUnresolvedValue } from "../plan/settings/schemas.ts";
 import { checkSshPrivateKey } from "../plan/settings/sshKeyFormats.ts";
 import { checkTagValue } from "../plan/settings/validate.ts";
 
 /** Returns the arguments with a `bastion.privateKey` that fails if no login can use it. */
-export function guardBastionKey(args: EtcdClusterArgs): EtcdClusterArgs {
+export function guardBastionKey(args: ParsedArgs): ParsedArgs {
   const { bastion } = args;
   if (bastion?.privateKey === undefined || !isUnresolvedValue(bastion.privateKey)) return args;
   const path = "bastion.privateKey";
@@ -35,7 +35,7 @@ export function guardBastionKey(args: EtcdClusterArgs): EtcdClusterArgs {
  * Aborts on an invalid tag, or if the key of `guardBastionKey` has failed. It does not wait for the
  * key, because that may come from a resource which waits for the safety check.
  */
-export async function checkOutputSettings({ tags = {}, bastion }: EtcdClusterArgs): Promise<void> {
+export async function checkOutputSettings({ tags = {}, bastion }: ParsedArgs): Promise<void> {
   await Promise.race([resolveIfKnown(bastion?.privateKey), setImmediate()]);
   const found = Object.entries(tags).map(async ([key, value]) =>
     checkTagValue(`tags[${JSON.stringify(key)}]`, await resolveIfKnown(value)),

@@ -2,8 +2,8 @@
 
 import * as pulumi from "@pulumi/pulumi";
 
-import type { EtcdClusterArgs } from "../etcdClusterArgs.ts";
-import type { ResolvedClusterOptions } from "../plan/settings/options.ts";
+import type { ParsedArgs } from "../parsedArgs.ts";
+import type { EarlyOptions } from "../plan/settings/lateValues.ts";
 import type { VolumeCapacity } from "../plan/changes/lostVolumes.ts";
 import type { ExistingCluster, PlacementSettings } from "../plan/changes/placement.ts";
 import type { GuardedClusterSettings } from "../plan/changes/transition.ts";
@@ -18,8 +18,8 @@ export interface RequestedSettings {
 }
 
 export function collectRequestedSettings(
-  options: ResolvedClusterOptions,
-  { kmsKeyArn, existingNetwork }: EtcdClusterArgs,
+  options: EarlyOptions,
+  { kmsKeyArn, existingNetwork }: ParsedArgs,
   existing: Promise<ExistingCluster>,
 ): pulumi.Output<RequestedSettings> {
   const { clusterName, region, size, zones, memberAddresses, iamPath } = options;

@@ -17,7 +17,7 @@ import {
 } from "../plan/changes/settingChanges.ts";
 import { resolveArtifactSources } from "../plan/machine/artifacts.ts";
 import { listUnresolvedSettings, unknownSettingMarker } from "../plan/settings/flatten.ts";
-import type { ResolvedClusterOptions } from "../plan/settings/options.ts";
+import type { EarlyOptions } from "../plan/settings/lateValues.ts";
 
 /** Other outputs, such as a security group in the cluster's VPC, may wait for the safety check. */
 const awaitedSettings = /^(amiId|existingNetwork|kmsKeyArn|tags)\b/;
@@ -31,7 +31,7 @@ async function describeOutput(value: unknown): Promise<string> {
 
 /** Adds the hashes of the package and the artifacts, and the values of outputs, to `given`. */
 export async function describeRun(
-  options: ResolvedClusterOptions,
+  options: EarlyOptions,
   etcdVersion: string,
   given: RunDescription,
 ): Promise<RunDescription> {

@@ -3,7 +3,7 @@
 import * as pulumi from "@pulumi/pulumi";
 
 import { applyEvenIfUnknown } from "../engine/knownValues.ts";
-import type { EtcdClusterArgs } from "../etcdClusterArgs.ts";
+import type { ParsedArgs } from "../parsedArgs.ts";
 import type { ExistingCluster } from "../plan/changes/placement.ts";
 import { isUnresolvedValue } from "../plan/settings/schemas.ts";
 
@@ -16,10 +16,7 @@ type RecordedIds = {
  * In a preview, puts the running cluster's ids in the place of unknown ones. These ids cannot
  * change, so the update either finds the same ones or is refused.
  */
-export function assumeUnchangedIds(
-  args: EtcdClusterArgs,
-  existing: Promise<RecordedIds>,
-): EtcdClusterArgs {
+export function assumeUnchangedIds(args: ParsedArgs, existing: Promise<RecordedIds>): ParsedArgs {
   const assume = (
     path: string,
     input: pulumi.Input<string>,

@@ -17,7 +17,7 @@ import { getTopLevelSetting, type SettingProblem } from "../contract/util/proble
 import { RunStateStore } from "../engine/lastRun.ts";
 import { abortOnProblems } from "../engine/refusal.ts";
 import { isMocked } from "../engine/runtime.ts";
-import type { EtcdClusterArgs } from "../etcdClusterArgs.ts";
+import type { ParsedArgs } from "../parsedArgs.ts";
 import { AwsInventory } from "../guards/inventory.ts";
 import type { ProblemReporter } from "../guards/lateSettings.ts";
 import { checkOutputSettings } from "../guards/outputSettings.ts";
@@ -93,7 +93,7 @@ export function validatePartArgs<Of extends SettingsTable>(
     ...dropFollowOnProblems([...unknown, ...extraProblems(values)], problems),
   ];
   report([...broken, ...dropFollowOnProblems(found, broken)]);
-  return { args: args as EtcdClusterArgs, options, values };
+  return { args: args as ParsedArgs, options, values };
 }
 
 /** The context of a part that is used outside an `EtcdCluster`. */

@@ -1,18 +1,16 @@
 /** The `EtcdNodeGroup` component: the members and their machines, standalone or in a cluster. */
 
-/* eslint-disable @typescript-eslint/no-unsafe-declaration-merging -- the constructor sets all outputs */
-
 import * as pulumi from "@pulumi/pulumi";
 
 import { startSafetyCheck, createClusterContext } from "../assembly/context.ts";
 import { publishClusterDescription } from "../assembly/description.ts";
 import { createFirewall, type ClusterInfrastructure } from "../assembly/foundation.ts";
 import { createMachines } from "../assembly/machines.ts";
-import { assignOutputs, collectClusterOutputs, type ClusterOutputs } from "../assembly/outputs.ts";
+import { collectClusterOutputs, type ClusterOutputs } from "../assembly/outputs.ts";
 import { protectCluster } from "../assembly/protection.ts";
 import { createMonitoring, publishMemberEndpoints } from "../assembly/service.ts";
 import { keepKnownOutputs, resolveUrn } from "../engine/lastRun.ts";
-import type { ClientCertificateOptions } from "../etcdClusterInputs.ts";
+import type { ClientCertificateOptions } from "../etcdClusterArgs.ts";
 import { ReplacementGuard } from "../guards/replacements.ts";
 import { requireSameRootCa } from "../guards/sameAuthority.ts";
 import type { MemberHealth } from "../plan/machine/health.ts";
@@ -30,7 +28,7 @@ import { flattenPartSettings, getPartInternals } from "./context.ts";
 import {
   validateNodeGroupArgs,
   checkPartTypes,
-  type EtcdNodeGroupInputs,
+  type EtcdNodeGroupArgs,
 } from "./etcdNodeGroupArgs.ts";
 import { loadBalancerInternals } from "./loadBalancer.ts";
 import { networkInternals } from "./network.ts";
@@ -120,12 +118,53 @@ export class EtcdNodeGroup extends pulumi.ComponentResource {
   readonly viewerPolicy!: pulumi.Output<string>;
   /** An IAM policy, JSON, for people on call; it reads backups and replaces machines. */
   readonly operatorPolicy!: pulumi.Output<string>;
+  /** A client certificate for operators, PEM. */
+  readonly clientCertificate!: pulumi.Output<string>;
+  /** Private key of the operators' client certificate, PEM; a secret. */
+  readonly clientKey!: pulumi.Output<string>;
+  /**
+   * Public address of the bastion, or your own bastion's host; empty if members are reached
+   * directly.
+   */
+  readonly bastionHost!: pulumi.Output<string>;
+  /** SSH host key of the bastion; empty without one. */
+  readonly bastionHostKey!: pulumi.Output<string>;
+  /** The SSH login for your own bastion; a secret. Undefined if the cluster created the bastion. */
+  readonly bastionLogin!: pulumi.Output<BastionLogin> | undefined;
+  /** SSH host keys of the members by name. */
+  readonly memberHostKeys!: pulumi.Output<Record<string, string>>;
+  /** The operator's SSH key, OpenSSH format; a secret. */
+  readonly sshPrivateKey!: pulumi.Output<string>;
+  /**
+   * Name of the operators' EC2 key pair. Use it for other machines that operators need to log in
+   * to.
+   */
+  readonly keyName!: pulumi.Output<string>;
+  /** Id of the members' security group. */
+  readonly memberSecurityGroup!: pulumi.Output<string>;
+  /**
+   * Id of the bastion's security group. To reach another machine through the bastion, allow this
+   * group on that machine, and add an egress rule to this group.
+   */
+  readonly bastionSecurityGroup!: pulumi.Output<string>;
+  /** Id of the hosted zone with the members' names; empty with `hostedZone: "none"`. */
+  readonly hostedZoneId!: pulumi.Output<string>;
+  /** Version of etcd: the configured one, or the one that the cluster already has. */
+  readonly etcdVersion!: pulumi.Output<string>;
+  /** URL of the CloudWatch dashboard; undefined if monitoring is off. */
+  readonly dashboardUrl!: pulumi.Output<string> | undefined;
+  /** The alarms as a Prometheus rules file, YAML. */
+  readonly prometheusRules!: string;
+  /** Id of the load balancer's hosted zone, for an alias record; empty without one. */
+  readonly loadBalancerZoneId!: pulumi.Output<string>;
+  /** Ids of the private subnets' route tables by zone; empty with `existingNetwork`. */
+  readonly privateRouteTableIds!: Readonly<Record<string, pulumi.Output<string>>>;
   /** Every member's health at its last verification; resolves only after all are verified. */
   readonly health!: pulumi.Output<MemberHealth[]>;
 
   constructor(
     name: string,
-    args: EtcdNodeGroupInputs,
+    args: EtcdNodeGroupArgs,
     opts?: pulumi.ComponentResourceOptions,
     /** @internal Passed by the enclosing `EtcdCluster`, which has validated the settings. */
     cluster?: NodeGroupClusterInputs,
@@ -188,7 +227,7 @@ export class EtcdNodeGroup extends pulumi.ComponentResource {
     );
     protectCluster(context, foundation, nodes, replacements);
 
-    assignOutputs(this, Object.fromEntries(outputNames.map((each) => [each, outputs[each]])));
+    Object.assign(this, Object.fromEntries(outputNames.map((each) => [each, outputs[each]])));
     this.registerOutputs(keepKnownOutputs(this, { members: this.members, health: this.health }));
   }
 
@@ -204,57 +243,11 @@ export class EtcdNodeGroup extends pulumi.ComponentResource {
   }
 }
 
-// Add new outputs here: TypeScript lets a subclass's accessor override a property of an interface,
-// but not one of a class. `assignOutputs` sets them.
-export interface EtcdNodeGroup {
-  /** A client certificate for operators, PEM. */
-  readonly clientCertificate: pulumi.Output<string>;
-  /** Private key of the operators' client certificate, PEM; a secret. */
-  readonly clientKey: pulumi.Output<string>;
-  /**
-   * Public address of the bastion, or your own bastion's host; empty if members are reached
-   * directly.
-   */
-  readonly bastionHost: pulumi.Output<string>;
-  /** SSH host key of the bastion; empty without one. */
-  readonly bastionHostKey: pulumi.Output<string>;
-  /** The SSH login for your own bastion; a secret. Undefined if the cluster created the bastion. */
-  readonly bastionLogin: pulumi.Output<BastionLogin> | undefined;
-  /** SSH host keys of the members by name. */
-  readonly memberHostKeys: pulumi.Output<Record<string, string>>;
-  /** The operator's SSH key, OpenSSH format; a secret. */
-  readonly sshPrivateKey: pulumi.Output<string>;
-  /**
-   * Name of the operators' EC2 key pair. Use it for other machines that operators need to log in
-   * to.
-   */
-  readonly keyName: pulumi.Output<string>;
-  /** Id of the members' security group. */
-  readonly memberSecurityGroup: pulumi.Output<string>;
-  /**
-   * Id of the bastion's security group. To reach another machine through the bastion, allow this
-   * group on that machine, and add an egress rule to this group.
-   */
-  readonly bastionSecurityGroup: pulumi.Output<string>;
-  /** Id of the hosted zone with the members' names; empty with `hostedZone: "none"`. */
-  readonly hostedZoneId: pulumi.Output<string>;
-  /** Version of etcd: the configured one, or the one that the cluster already has. */
-  readonly etcdVersion: pulumi.Output<string>;
-  /** URL of the CloudWatch dashboard; undefined if monitoring is off. */
-  readonly dashboardUrl: pulumi.Output<string> | undefined;
-  /** The alarms as a Prometheus rules file, YAML. */
-  readonly prometheusRules: string;
-  /** Id of the load balancer's hosted zone, for an alias record; empty without one. */
-  readonly loadBalancerZoneId: pulumi.Output<string>;
-  /** Ids of the private subnets' route tables by zone; empty with `existingNetwork`. */
-  readonly privateRouteTableIds: Readonly<Record<string, pulumi.Output<string>>>;
-}
-
 /**
  * Stores the URNs of the authority and bucket as the group's inputs, so that the CLI can find them
  * even after a failed first `up`.
  */
-function buildPartUrnInputs(args: EtcdNodeGroupInputs): pulumi.Inputs {
+function buildPartUrnInputs(args: EtcdNodeGroupArgs): pulumi.Inputs {
   const hasValidParts = checkPartTypes(args).length === 0;
   return hasValidParts
     ? { authority: resolveUrn(args.authority), bucket: resolveUrn(args.bucket) }
@@ -266,7 +259,7 @@ function buildPartUrnInputs(args: EtcdNodeGroupInputs): pulumi.Inputs {
  * whole part would deadlock; it already waits for the outputs that it uses.
  */
 function dropPartDependencies(
-  { network, authority, bucket, balancer }: EtcdNodeGroupInputs,
+  { network, authority, bucket, balancer }: EtcdNodeGroupArgs,
   opts: pulumi.ComponentResourceOptions = {},
 ): pulumi.ComponentResourceOptions {
   const parts: readonly unknown[] = [network, authority, bucket, balancer];

@@ -9,11 +9,12 @@ import {
 } from "../assembly/checks.ts";
 import type { SettingProblem } from "../contract/util/problems.ts";
 import { isMocked } from "../engine/runtime.ts";
-import type { EtcdClusterArgs } from "../etcdClusterArgs.ts";
-import type { BackupInputs, EtcdClusterInputs } from "../etcdClusterInputs.ts";
+import type { BackupArgs, EtcdClusterArgs } from "../etcdClusterArgs.ts";
 import { validateWithOutputs, type ProblemReporter } from "../guards/lateSettings.ts";
 import { getDefaultProviderRegion, checkProviderRegion } from "../guards/providerRegion.ts";
+import type { ParsedArgs } from "../parsedArgs.ts";
 import { pickSettings } from "../plan/settings/entry.ts";
+import type { EarlyOptions } from "../plan/settings/lateValues.ts";
 import { resolveClusterOptions } from "../plan/settings/options.ts";
 import { parseSettings, dropFollowOnProblems } from "../plan/settings/parse.ts";
 import { settingsTable } from "../plan/settings/table.ts";
@@ -51,8 +52,8 @@ const nonNodeGroupSettings = [
  * The arguments of an EtcdNodeGroup: its four parts, and the member settings of `EtcdCluster` with
  * the same defaults.
  */
-export interface EtcdNodeGroupInputs extends Omit<
-  EtcdClusterInputs,
+export interface EtcdNodeGroupArgs extends Omit<
+  EtcdClusterArgs,
   (typeof nonNodeGroupSettings)[number]
 > {
   /** The network in whose zones the members are placed. */
@@ -75,16 +76,7 @@ export interface EtcdNodeGroupInputs extends Omit<
    * Backups and restore drills, as in `EtcdCluster`. By default one backup every two hours. Set
    * `keepDays` on the bucket.
    */
-  backup?: Omit<BackupInputs, "keepDays" | "secondRegion" | "copyTo"> | undefined;
-}
-
-/** `EtcdNodeGroupInputs` with a load balancer, and with the plain values of `EtcdClusterArgs`. */
-export interface EtcdNodeGroupArgs
-  extends
-    Omit<EtcdClusterArgs, (typeof nonNodeGroupSettings)[number]>,
-    Pick<EtcdNodeGroupInputs, "network" | "authority" | "bucket" | "backup"> {
-  /** The load balancer. It must have no `targets` of its own. */
-  balancer: LoadBalancer;
+  backup?: Omit<BackupArgs, "keepDays" | "secondRegion" | "copyTo"> | undefined;
 }
 
 const nodeGroupSettingNames = (Object.keys(settingsTable) as (keyof typeof settingsTable)[]).filter(
@@ -108,7 +100,7 @@ const nodeGroupSettings = {
  * @internal
  */
 export type NodeGroupParts = Pick<
-  EtcdNodeGroupInputs,
+  EtcdNodeGroupArgs,
   "network" | "authority" | "bucket" | "balancer"
 >;
 
@@ -145,12 +137,12 @@ export function checkPartTypes({
 export function validateNodeGroupArgs(
   component: pulumi.ComponentResource,
   name: string,
-  given: EtcdNodeGroupInputs,
+  given: EtcdNodeGroupArgs,
 ): ValidatedInputs {
   return validateWithOutputs(
     given,
     (plain, report) =>
-      validatePlainArgs(component, name, plain as typeof plain & EtcdNodeGroupInputs, report),
+      validatePlainArgs(component, name, plain as typeof plain & EtcdNodeGroupArgs, report),
     throwOnInvalidArgs,
   );
 }
@@ -158,7 +150,7 @@ export function validateNodeGroupArgs(
 function validatePlainArgs(
   component: pulumi.ComponentResource,
   name: string,
-  given: EtcdNodeGroupInputs,
+  given: EtcdNodeGroupArgs,
   report: ProblemReporter,
 ): ValidatedArgs {
   const { network, authority, bucket, balancer, ...own } = given;
@@ -204,12 +196,12 @@ function validatePlainArgs(
       : []),
   ];
   report([...parsed.problems, ...dropFollowOnProblems(found, parsed.problems)]);
-  return { args: args as EtcdClusterArgs, options };
+  return { args: args as ParsedArgs, options };
 }
 
 function checkBalancer(
   balancer: LoadBalancer | undefined,
-  options: ValidatedArgs["options"],
+  options: EarlyOptions,
 ): SettingProblem[] {
   const path = "balancer";
   if (balancer === undefined) {
@@ -242,8 +234,8 @@ const balancerInUseProblem: SettingProblem = {
 function checkPartSettingMatches(
   part: keyof NodeGroupParts,
   setting: "clusterName" | "region" | "deletionProtection",
-  theirs: ValidatedArgs["options"],
-  ours: ValidatedArgs["options"],
+  theirs: EarlyOptions,
+  ours: EarlyOptions,
 ): SettingProblem[] {
   return theirs[setting] === ours[setting]
     ? []

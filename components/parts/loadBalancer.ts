@@ -26,7 +26,7 @@ import {
   type PartValidationRules,
   type StandalonePartContext,
 } from "./context.ts";
-import type { LoadBalancerArgs, LoadBalancerInputs } from "./loadBalancerArgs.ts";
+import type { LoadBalancerArgs } from "./loadBalancerArgs.ts";
 import { throwOnInvalidArgs } from "../assembly/checks.ts";
 import { protectPart } from "../assembly/protection.ts";
 
@@ -74,7 +74,7 @@ export class LoadBalancer extends pulumi.ComponentResource {
 
   constructor(
     name: string,
-    args: LoadBalancerInputs,
+    args: LoadBalancerArgs,
     opts?: pulumi.ComponentResourceOptions,
     /** @internal Passed by the enclosing `EtcdCluster`, which has validated the settings. */
     cluster?: PartClusterInputs,
@@ -82,8 +82,8 @@ export class LoadBalancer extends pulumi.ComponentResource {
     const replacements = new ReplacementGuard();
     super("etcd-cluster:index:LoadBalancer", name, {}, replacements.attachTo(opts));
     const context = cluster?.context ?? createStandaloneBalancerContext(this, name, args);
-    const given = isStandalone(context) ? context.given : (args as LoadBalancerArgs);
-    const { vpcId, subnetIds, targets = {}, clientCidrs = [] } = given;
+    const given = isStandalone(context) ? context.given : args;
+    const { vpcId, subnetIds, targets = {} } = given;
     const { options, names, tags, allowed } = context;
     const group =
       given.securityGroupId ??
@@ -103,7 +103,8 @@ export class LoadBalancer extends pulumi.ComponentResource {
       this,
     );
     const hasClients =
-      clientCidrs.length > 0 || (isStandalone(context) && context.late.paths.length > 0);
+      isStandalone(context) &&
+      (context.late.paths.length > 0 || (context.args.clientCidrs ?? []).length > 0);
     const isInUse = hasClients || Object.keys(targets).length > 0;
     loadBalancerInternals.set(this, { resources, context, replacements, isInUse });
     for (const [target, address] of Object.entries(targets))
@@ -156,7 +157,7 @@ interface StandaloneBalancerContext extends StandalonePartContext {
 function createStandaloneBalancerContext(
   component: LoadBalancer,
   name: string,
-  given: LoadBalancerInputs,
+  given: LoadBalancerArgs,
 ): StandaloneBalancerContext {
   const rules: PartValidationRules<typeof loadBalancerSettings> = {
     table: loadBalancerSettings,

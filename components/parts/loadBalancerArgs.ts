@@ -3,7 +3,7 @@
 import type * as pulumi from "@pulumi/pulumi";
 
 /** The arguments of a LoadBalancer. */
-export interface LoadBalancerInputs {
+export interface LoadBalancerArgs {
   /** Id of the VPC. */
   vpcId: pulumi.Input<string>;
   /** Ids of the load balancer's subnets, one per zone. */
@@ -24,9 +24,4 @@ export interface LoadBalancerInputs {
   clientCidrs?: pulumi.Input<pulumi.Input<string>[]> | undefined;
   /** Tags for all resources, in addition to the cluster's name tag. Defaults to none. */
   tags?: Record<string, pulumi.Input<string>> | undefined;
-}
-
-/** `LoadBalancerInputs` with plain `clientCidrs`. */
-export interface LoadBalancerArgs extends LoadBalancerInputs {
-  clientCidrs?: string[] | undefined;
 }

@@ -4,7 +4,6 @@ import * as pulumi from "@pulumi/pulumi";
 
 import { abortOnProblems } from "../engine/refusal.ts";
 import type { ExistingNetworkArgs } from "../etcdClusterArgs.ts";
-import type { ExistingNetworkInputs } from "../etcdClusterInputs.ts";
 import { runRecordVersion } from "../contract/stored/runRecords.ts";
 import { keepKnownOutputs, preserveOutputs, readPreviousOutputs } from "../engine/lastRun.ts";
 import { resolveIfKnown } from "../engine/knownValues.ts";
@@ -31,7 +30,7 @@ import {
 import { protectPart } from "../assembly/protection.ts";
 
 /** The arguments of a Network. */
-export interface NetworkInputs {
+export interface NetworkArgs {
   /** Cluster name used in the resources' tags. Defaults to the component's name. */
   clusterName?: string | undefined;
   /** Region of the AWS provider in use. Defaults to `aws:region`. It cannot change. */
@@ -52,14 +51,9 @@ export interface NetworkInputs {
    * An existing VPC and subnets to use, in which case nothing is created. By default a VPC is
    * created.
    */
-  existingNetwork?: ExistingNetworkInputs | undefined;
+  existingNetwork?: ExistingNetworkArgs | undefined;
   /** Tags for all resources, in addition to the cluster's name tag. Defaults to none. */
   tags?: Record<string, pulumi.Input<string>> | undefined;
-}
-
-/** `NetworkInputs` with the subnets of an existing VPC listed by zone. */
-export interface NetworkArgs extends NetworkInputs {
-  existingNetwork?: ExistingNetworkArgs | undefined;
 }
 
 const networkSettings = pickSettings(settingsTable, [
@@ -94,7 +88,7 @@ export class Network extends pulumi.ComponentResource {
 
   constructor(
     name: string,
-    args: NetworkInputs = {},
+    args: NetworkArgs = {},
     opts?: pulumi.ComponentResourceOptions,
     /** @internal Passed by the enclosing `EtcdCluster`, which has validated the settings. */
     cluster?: PartClusterInputs,
@@ -133,7 +127,7 @@ export class Network extends pulumi.ComponentResource {
 function createStandaloneNetworkContext(
   component: Network,
   name: string,
-  given: NetworkInputs,
+  given: NetworkArgs,
 ): StandalonePartContext {
   const checked = validatePartArgs(component, name, given, {
     table: networkSettings,

@@ -3,7 +3,7 @@
 import * as pulumi from "@pulumi/pulumi";
 
 import { throwOnInvalidArgs } from "../assembly/checks.ts";
-import type { ClientCertificateOptions } from "../etcdClusterInputs.ts";
+import type { ClientCertificateOptions } from "../etcdClusterArgs.ts";
 import { keepKnownOutputs, preserveOutputs } from "../engine/lastRun.ts";
 import { ReplacementGuard } from "../guards/replacements.ts";
 import { pickSettings } from "../plan/settings/entry.ts";

@@ -21,12 +21,12 @@ import {
 } from "../plan/policies/replicationPolicies.ts";
 import { buildReplicaLifecycleRules } from "../plan/bucketLifecycle.ts";
 import { buildPhysicalNames } from "../contract/names/names.ts";
-import type { ResolvedClusterOptions } from "../plan/settings/options.ts";
+import type { EarlyOptions } from "../plan/settings/lateValues.ts";
 import { buildPolicyDocument } from "../plan/policies/policyDocument.ts";
 import type { InputTags } from "./tags.ts";
 
 export interface BackupBucketReplicaArgs {
-  options: ResolvedClusterOptions;
+  options: EarlyOptions;
   late: LateSettings;
   /** The source bucket of the replication. */
   original: BucketResources;

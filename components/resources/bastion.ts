@@ -14,6 +14,7 @@ import { MachineRole } from "./machineRole.ts";
 import { getArchitectureSuffix } from "../plan/machine/artifacts.ts";
 import { buildBastionRolePolicy } from "../plan/policies/iamDocuments.ts";
 import { buildPhysicalNames } from "../contract/names/names.ts";
+import type { EarlyOptions } from "../plan/settings/lateValues.ts";
 import type { ResolvedClusterOptions } from "../plan/settings/options.ts";
 import { memberSecretNames, buildSsmParameterName } from "../contract/names/storage.ts";
 import type { ExtraTags, InputTags } from "./tags.ts";
@@ -21,7 +22,7 @@ import { renderUserData } from "../plan/machine/userData.ts";
 import { assignKeyRole } from "../guards/resourceIds.ts";
 
 export interface BastionArgs {
-  options: ResolvedClusterOptions;
+  options: EarlyOptions;
   late: LateSettings;
   partition: pulumi.Output<string>;
   accountId: pulumi.Output<string>;

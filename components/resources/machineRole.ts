@@ -6,7 +6,7 @@ import * as aws from "../engine/aws.ts";
 import { toCanonicalJson } from "../contract/util/canonicalJson.ts";
 import type { LateSettings } from "../guards/lateSettings.ts";
 import { buildEc2TrustPolicy } from "../plan/policies/iamDocuments.ts";
-import type { ResolvedClusterOptions } from "../plan/settings/options.ts";
+import type { EarlyOptions } from "../plan/settings/lateValues.ts";
 import type { PolicyDocument } from "../plan/policies/policyDocument.ts";
 
 export interface IamRoleArgs {
@@ -18,7 +18,7 @@ export interface IamRoleArgs {
   /** The role's inline permissions policy. */
   policy: pulumi.Output<PolicyDocument>;
   /** The IAM path and permissions boundary that the account requires. */
-  options: Pick<ResolvedClusterOptions, "iamPath" | "permissionsBoundary">;
+  options: Pick<EarlyOptions, "iamPath" | "permissionsBoundary">;
   late: LateSettings;
   tags: Record<string, pulumi.Input<string>>;
 }

@@ -19,7 +19,7 @@ import { MachineRole } from "./machineRole.ts";
 import { buildMemberRolePolicy } from "../plan/policies/iamDocuments.ts";
 import { parseIpv4Address } from "../plan/network/ipv4.ts";
 import { buildPhysicalNames } from "../contract/names/names.ts";
-import type { ResolvedClusterOptions } from "../plan/settings/options.ts";
+import type { EarlyOptions } from "../plan/settings/lateValues.ts";
 import { buildMemberTags, type InputTags } from "./tags.ts";
 import type { ApprovedDeployment } from "../guards/transition.ts";
 import type { IssuedCertificateWithKeys, CertificateIssuer } from "./tlsAuthority.ts";
@@ -31,7 +31,7 @@ const tlsKeySecretNames = ["serverKey", "peerKey", "agentKey"] as const;
 
 /** The arguments that the identities of all members share. */
 export interface SharedMemberArgs {
-  options: ResolvedClusterOptions;
+  options: EarlyOptions;
   late: LateSettings;
   /** The result of the safety check. No member changes before it resolves. */
   allowed: pulumi.Output<ApprovedDeployment>;

@@ -15,7 +15,7 @@ import { renderMemberConfig, type MemberConfig } from "../contract/stored/member
 import { listOperatorAccounts, type MemberLogins } from "../contract/access/operators.ts";
 import { buildPhysicalNames } from "../contract/names/names.ts";
 import { parseMaintenanceWindow } from "../plan/settings/maintenanceWindow.ts";
-import type { ResolvedClusterOptions } from "../plan/settings/options.ts";
+import type { EarlyOptions } from "../plan/settings/lateValues.ts";
 import {
   followWantedPointer,
   bucketKeys,
@@ -33,7 +33,7 @@ import { joinResources, waitForResources } from "../engine/order.ts";
 
 /** The arguments that the machines of all members share. */
 export interface SharedMachineArgs {
-  options: ResolvedClusterOptions;
+  options: EarlyOptions;
   late: LateSettings;
   /** The result of the safety check; rejects if the change is refused. */
   allowed: pulumi.Output<ApprovedDeployment>;

@@ -3,7 +3,7 @@
 import * as pulumi from "@pulumi/pulumi";
 
 import * as aws from "../engine/aws.ts";
-import type { ExistingNetworkArgs } from "../etcdClusterArgs.ts";
+import type { ZonedNetwork } from "../parsedArgs.ts";
 import { computeZoneSubnetCidrs, type ZonePlacement } from "../plan/network/layout.ts";
 import { getVpcEndpointServiceName } from "../plan/network/regions.ts";
 import { Egress } from "../plan/settings/choices.ts";
@@ -26,7 +26,7 @@ export interface NetworkResourcesArgs {
   /** The subnets' CIDR blocks by zone, including zones from earlier runs. */
   places: pulumi.Output<Omit<ZonePlacement, "zoneOf">>;
   /** An existing VPC, to use instead of a new one. */
-  existing?: ExistingNetworkArgs | undefined;
+  existing?: ZonedNetwork | undefined;
   /** Cluster name, used in the `Name` tags. */
   clusterName: string;
   tags: Record<string, pulumi.Input<string>>;

@@ -7,7 +7,7 @@ import { checkClientName, operatorUserName } from "../contract/access/accessCont
 import { parseCaRotationOrThrow } from "../contract/access/authorities.ts";
 import { deriveGatewayLogin } from "../contract/access/gatewayLogin.ts";
 import { markAsRunError } from "../engine/refusal.ts";
-import type { ClientCertificateOptions } from "../etcdClusterInputs.ts";
+import type { ClientCertificateOptions } from "../etcdClusterArgs.ts";
 import { countRevokedKeys } from "../plan/changes/revocation.ts";
 import { checkConnectionParameter } from "../plan/settings/validateCertificates.ts";
 import {

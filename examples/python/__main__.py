@@ -7,7 +7,6 @@ config = pulumi.Config()
 
 cluster = etcd.EtcdCluster(
     "python",
-    region=pulumi.Config("aws").require("region"),
     admin_cidrs=config.require_object("adminCidrs"),
     artifacts=config.get_object("artifacts"),
     size=config.get_int("size"),

@@ -114,12 +114,12 @@ const changeEffectLabels = {
   fixed: "refused",
 };
 
-/** Finds the declaration of a setting in `EtcdClusterInputs` by its dotted path. */
+/** Finds the declaration of a setting in `EtcdClusterArgs` by its dotted path. */
 function findSettingDeclaration(path) {
   const named = (owner, name) =>
     listPublicMembers(owner).find((each) => each.name.getText() === name);
   const [name, field] = path.split(".");
-  const member = named("EtcdClusterInputs", name);
+  const member = named("EtcdClusterArgs", name);
   return field === undefined
     ? member
     : named(listReferencedInterfaces(formatTypeNode(member.type))[0], field);
@@ -157,8 +157,8 @@ function formatArgumentTypeSections(seen) {
   const listed = Object.entries(settingsTable)
     .filter(([, row]) => "fields" in row)
     .flatMap(([name]) => listReferencedInterfaces(findSettingDeclaration(name).type.getText()));
-  return formatInterfaceSections("EtcdClusterInputs", seen).filter((section) =>
-    ["EtcdClusterInputs", ...listed].every((name) => !section.startsWith(`## ${name}\n`)),
+  return formatInterfaceSections("EtcdClusterArgs", seen).filter((section) =>
+    ["EtcdClusterArgs", ...listed].every((name) => !section.startsWith(`## ${name}\n`)),
   );
 }
 
@@ -295,14 +295,10 @@ function renderReferencePages() {
         "`new Network(name, args, opts)` and the others, from the package `etcd-cluster`. [How they fit together](../package.md#the-five-components). [etcdCluster.md](etcdCluster.md) describes the types that they share with `EtcdCluster`.",
         ...["Network", "TlsAuthority", "BackupBucket", "LoadBalancer"].flatMap((part) => [
           ...formatInterfaceSections(part, seen),
-          ...formatInterfaceSections(
-            part + (typeDeclarationsByName.has(`${part}Inputs`) ? "Inputs" : "Args"),
-            seen,
-            sharedPartArguments,
-          ),
+          ...formatInterfaceSections(`${part}Args`, seen, sharedPartArguments),
         ]),
         formatNodeGroupSection(),
-        ...formatInterfaceSections("EtcdNodeGroupInputs", seen),
+        ...formatInterfaceSections("EtcdNodeGroupArgs", seen),
       ].join("\n\n"),
     ],
     [

@@ -9,7 +9,7 @@ export interface AlarmSettings {
   readonly backendQuotaGiB: number;
   readonly loadBalancer: boolean;
   readonly bastion: { readonly create: boolean };
-  readonly monitoring: ResolvedMonitoringSettings;
+  readonly monitoring: Omit<ResolvedMonitoringSettings, "email" | "scrapeCidrs">;
   readonly backup: { readonly journalSeconds: number; readonly hasCopy: boolean };
 }
 

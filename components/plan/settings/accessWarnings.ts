@@ -33,7 +33,7 @@ function listUnenforcedUserWarnings({ accessControl }: AccessRelatedSettings): s
  * @param issued the clients that have a certificate by now, also from `issueClientCertificate`
  */
 export function listMismatchedNameWarnings(
-  settings: AccessRelatedSettings,
+  settings: Pick<AccessRelatedSettings, "accessControl" | "clientCertificates">,
   issued: readonly string[],
 ): string[] {
   const users = settings.accessControl.users.map(({ name }) => name);

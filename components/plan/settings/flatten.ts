@@ -36,7 +36,7 @@ function flattenAllSettingValues(values: object): [string, string][] {
 }
 
 /** The settings that are outputs or promises, with their paths. */
-export function listUnresolvedSettings(options: ResolvedClusterOptions): [string, unknown][] {
+export function listUnresolvedSettings(options: object): [string, unknown][] {
   return listSettingLeaves(options).filter(([, value]) => isUnresolvedValue(value));
 }
 
@@ -46,7 +46,7 @@ export function listUnresolvedSettings(options: ResolvedClusterOptions): [string
  */
 export function flattenSettings(
   args: ClusterOptions,
-  options: ResolvedClusterOptions,
+  options: Readonly<Record<keyof ResolvedClusterOptions, unknown>> & { accessControl: object },
 ): FlatSettings {
   const accessControl = { ...options.accessControl, users: args.accessControl?.users };
   return Object.fromEntries(flattenAllSettingValues({ ...options, accessControl }));

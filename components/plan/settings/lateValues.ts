@@ -6,6 +6,7 @@
 import type { SettingProblem } from "../../contract/util/problems.ts";
 import { getValueAtPath } from "./entry.ts";
 import { unknownSettingMarker, unresolvedOutputPlaceholder, type FlatSettings } from "./flatten.ts";
+import type { ResolvedClusterOptions } from "./options.ts";
 import { isPlainObject, isUnresolvedValue } from "./schemas.ts";
 
 export const lateSettingKinds = {
@@ -26,6 +27,24 @@ export const lateSettingKinds = {
 } as const;
 
 export type LatePath = keyof typeof lateSettingKinds;
+
+type HidePaths<Settings, Path extends string> = Settings extends object
+  ? {
+      [Key in keyof Settings]: Key extends Path
+        ? unknown
+        : [PathsBelow<Key, Path>] extends [never]
+          ? Settings[Key]
+          : HidePaths<Settings[Key], PathsBelow<Key, Path>>;
+    }
+  : Settings;
+
+type PathsBelow<Key, Path> = Path extends `${Key & string}.${infer Rest}` ? Rest : never;
+
+/**
+ * The options as constructors get them. A setting that may be a placeholder has the type `unknown`:
+ * they can tell whether a text is set, but cannot pass it to AWS.
+ */
+export type EarlyOptions = HidePaths<ResolvedClusterOptions, LatePath>;
 
 type GivenSettings = Readonly<Record<string, unknown>>;
 
@@ -112,6 +131,16 @@ export function restoreEntryIndex(
   return index === undefined ? problem : { ...problem, path: `${path ?? ""}[${index}]` };
 }
 
+/** Reads the entries that were recorded as `path[0]`, `path[1]` and so on. */
+function readRecordedList(recorded: FlatSettings, path: LatePath): string[] {
+  const entries: string[] = [];
+  for (;;) {
+    const entry = recorded[`${path}[${entries.length}]`];
+    if (entry === undefined) return entries;
+    entries.push(entry);
+  }
+}
+
 /**
  * Puts recorded values in the place of unknown parts. An unknown entry of a list gets a recorded
  * one that the list lacks, if possible the one from its own position.
@@ -124,8 +153,7 @@ export function assumeRecordedValues(
 ): LateSetting {
   const { path, isWhole, parts } = setting;
   if (!hasUnknownPart(setting)) return setting;
-  const entries: string[] = [];
-  for (let next; (next = recorded[`${path}[${entries.length}]`]) !== undefined;) entries.push(next);
+  const entries = readRecordedList(recorded, path);
   if (isWhole)
     return { ...setting, parts: [entries.length > 0 ? entries : (recorded[path] ?? parts[0])] };
   const known = getValueAtPath(parsed, path.split(".")) as readonly string[];

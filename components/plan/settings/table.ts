@@ -1,5 +1,5 @@
 /**
- * Every setting's schema, default and limits, and the effect of changing it. `EtcdClusterInputs`
+ * Every setting's schema, default and limits, and the effect of changing it. `EtcdClusterArgs`
  * documents them. Defaults that depend on other settings are in options.ts, and rules between
  * settings in validate.ts.
  */

@@ -43,17 +43,17 @@ async function prepare(stack: ExampleStack): Promise<void> {
   await must("python3", ["-m", "pip", "--python=venv/bin/python", "install", ...packages], place);
 }
 
-/** Writes the example's program with an argument that is unknown in a preview, in place of `size`. */
+/** Writes the example's program with one of its arguments unknown in a preview. */
 function writeUnknownArgument({ folder }: ExampleStack, name: string, value: string): void {
-  const argument = `${name}=etcd.Network("other").vpc_id.apply(lambda _: ${value})`;
-  const program = source(programFile).replace('size=config.get_int("size")', argument);
+  const argument = `    ${name}=etcd.Network("other").vpc_id.apply(lambda _: ${value}),`;
+  const program = source(programFile).replace(new RegExp(`^ +${name}=.*$`, "m"), argument);
   writeFileSync(join(folder, "__main__.py"), program);
 }
 
 async function assertHandlesUnknownArguments(stack: ExampleStack): Promise<void> {
-  writeUnknownArgument(stack, "client_cidrs", '["10.99.0.0/24"]');
+  writeUnknownArgument(stack, "admin_cidrs", 'config.require_object("adminCidrs")');
   const { stdout } = await stack.pulumi(["preview", "--non-interactive"], 120);
-  assert.match(stdout, /warning: clientCidrs is not known yet/);
+  assert.match(stdout, /warning: adminCidrs is not known yet/);
   writeUnknownArgument(stack, "size", "3");
   const refusal = await stack.refusedPreview();
   assert.match(refusal, /- size: it takes only a plain value/);

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
 
-import type { ExistingNetworkInputs } from "../../../components/index.ts";
+import type { ExistingNetworkArgs } from "../../../components/index.ts";
 import type { RunOptions } from "../../support/engine/standInStack.ts";
 import { beforeRelease } from "../../support/repetitions.ts";
 import { ownStack, preview } from "./ownedStack.ts";
@@ -128,7 +128,7 @@ test("a new cluster previews with unknown lists, and finds its zone's subnet", a
 const givenAs: RunOptions["program"] = ({ EtcdCluster, Topic, pulumi, settings }) => {
   const ids = ["subnet-000000a1", "subnet-000000b1"];
   const [later, resolveLater] = pulumi.deferredOutput<string[]>();
-  const lists: Record<string, () => ExistingNetworkInputs["privateSubnetIds"]> = {
+  const lists: Record<string, () => ExistingNetworkArgs["privateSubnetIds"]> = {
     secret: () => pulumi.secret(ids),
     missing: () => pulumi.output(undefined as unknown as string[]),
     circular: () => later,

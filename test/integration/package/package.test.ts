@@ -47,37 +47,9 @@ const cluster = new EtcdCluster("consumer", args);
 export const { clientEndpoints, health } = cluster;
 export const certificate = cluster.issueClientCertificate("app").certificatePem;
 
-// Programs written for 0.4.0 read these fields as plain values.
-export const required: [string, string[]] = [args.region, args.adminCidrs];
-export const readTexts = (of: EtcdClusterArgs | etcd.EtcdNodeGroupArgs): (string | undefined)[] => [
-  of.domain,
-  of.hostedZone,
-  of.permissionsBoundary,
-  of.bastion?.host,
-  of.bastion?.hostKey,
-  of.monitoring?.email,
-  of.machines?.bootScript,
-  of.adminCidrs[0],
-  of.clientCidrs?.[0],
-  of.endpointNames?.[0],
-  of.monitoring?.scrapeCidrs?.[0],
-  of.machines?.policyArns?.[0],
-  args.backup?.copyTo?.bucketArn,
-  args.backup?.copyTo?.kmsKeyArn,
-];
-export const readZones = (of: EtcdClusterArgs | etcd.NetworkArgs): string[] | undefined =>
-  of.existingNetwork?.subnets.map(({ zone }) => zone);
-export const readBlocks = (of: etcd.LoadBalancerArgs): string[] => of.clientCidrs ?? [];
-export const readBalancer = (of: etcd.EtcdNodeGroupArgs): etcd.LoadBalancer => of.balancer;
 export const buildGroup = (of: etcd.EtcdNodeGroupArgs) => new etcd.EtcdNodeGroup("group", of);
 
-export class Subclass extends EtcdCluster {
-  get kmsKeyArn() {
-    return this.vpcId;
-  }
-}
-
-export const wired: etcd.EtcdClusterInputs = {
+export const wired: etcd.EtcdClusterArgs = {
   adminCidrs: cluster.clientEndpoints,
   clientCidrs: [cluster.vpcId],
   hostedZone: cluster.vpcId,

@@ -7,7 +7,6 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { servedComponents as served } from "../../../components/provider.ts";
 import { repositoryRoot } from "../../../lab/toolchain/engine.ts";
-import { keepReleasedTypes } from "../../../scripts/build/package/releasedSchema.ts";
 
 /**
  * Pulumi's own reading of a component's types, which it does when a program in another language
@@ -56,7 +55,7 @@ test("Pulumi infers from the sources the schema that the package serves to other
     typeDefinitions,
     dependencies,
   );
-  const text = `${JSON.stringify(keepReleasedTypes(schema), undefined, 2)}\n`;
+  const text = `${JSON.stringify(schema, undefined, 2)}\n`;
   if (process.env["UPDATE_GOLDEN"] === "1") writeFileSync(golden, text);
   assert.equal(text, readFileSync(golden, "utf8"));
 });

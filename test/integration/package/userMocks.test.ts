@@ -103,23 +103,19 @@ void test("withEtcdMocks keeps the user's values, and knows a provider's region"
   assert.deepEqual(await runWithMocks(mocks, program), ["192.0.2.1 shop-999999999999-us-west-2 1"]);
 });
 
-test("withEtcdMocks gives the outputs for other resources, and a subclass keeps its accessor", async () => {
+test("withEtcdMocks gives the outputs for other resources", async () => {
   const program = `
-    class Subclass extends etcd.EtcdCluster {
-      get backupBucketArn() {
-        return "its own";
-      }
-    }
-    const own = new Subclass("shop", { adminCidrs });
+    const own = new etcd.EtcdCluster("shop", { adminCidrs });
     const zone = "eu-central-1b";
     print(
       own.memberSecurityGroup, own.loadBalancerSecurityGroup, own.loadBalancerDnsName,
       own.loadBalancerZoneId, own.hostedZoneId, own.kmsKeyArn.apply((arn) => arn.split("/")[0]),
-      own.publicSubnetIds[zone], own.privateRouteTableIds[zone], own.backupBucketArn,
+      own.publicSubnetIds[zone], own.privateRouteTableIds[zone],
+      own.backupBucketArn.apply((arn) => arn.split(":::")[0]),
     );`;
   assert.deepEqual(await runWithMocks("etcd.withEtcdMocks(echo)", program), [
     "shop-firewall-members_id shop-firewall-balancer_id balancer.example.com Z1 Z0 " +
-      "arn:aws:kms:eu-central-1:123456789012:key shop-network-public-b_id shop-network-private-b_id its own",
+      "arn:aws:kms:eu-central-1:123456789012:key shop-network-public-b_id shop-network-private-b_id arn:aws:s3",
   ]);
 });
 

@@ -3,7 +3,7 @@
 import * as pulumi from "@pulumi/pulumi";
 
 import { validateClusterArgs } from "../../../components/assembly/checks.ts";
-import { EtcdCluster, type EtcdClusterInputs } from "../../../components/index.ts";
+import { EtcdCluster, type EtcdClusterArgs } from "../../../components/index.ts";
 import { answers, outputs } from "../../support/awsMocks.ts";
 import { minimalArgs } from "../../support/cluster.ts";
 import { record, resolve } from "../../support/recordingMocks.ts";
@@ -33,7 +33,7 @@ test("a program may change its arguments' objects once the cluster is constructe
   const build = (): EtcdCluster => {
     const monitoring = { scrapeCidrs: ["10.1.0.0/24"] };
     const clientCidrs = Promise.resolve(["10.2.0.0/24"]);
-    const args: EtcdClusterInputs = { ...minimalArgs, size: 1, monitoring, clientCidrs };
+    const args: EtcdClusterArgs = { ...minimalArgs, size: 1, monitoring, clientCidrs };
     const cluster = new EtcdCluster("etcd", args);
     monitoring.scrapeCidrs[0] = "10.3.0.0/24";
     return cluster;

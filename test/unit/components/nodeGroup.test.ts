@@ -10,7 +10,7 @@ const region = "eu-central-1";
 const adminCidrs = ["198.51.100.0/24"];
 const run = <T>(build: () => T) => record(build, outputs, answers);
 
-function compose(args: Partial<etcd.EtcdNodeGroupInputs>): etcd.EtcdNodeGroup {
+function compose(args: Partial<etcd.EtcdNodeGroupArgs>): etcd.EtcdNodeGroup {
   return new etcd.EtcdNodeGroup("etcd", {
     network: new etcd.Network("etcd", { region }),
     authority: args.authority ?? new etcd.TlsAuthority("etcd", {}),
@@ -67,7 +67,7 @@ test("a node group has every output of a cluster that no other part gives", asyn
 
 const place = { vpcId: "vpc-01234567", subnetIds: ["subnet-01234567"] };
 
-test.each<[string, () => Partial<etcd.EtcdNodeGroupInputs>]>([
+test.each<[string, () => Partial<etcd.EtcdNodeGroupArgs>]>([
   ["or set `loadBalancer: false`", () => ({})],
   [
     "balancer: it contradicts `loadBalancer: false`",
