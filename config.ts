@@ -48,11 +48,20 @@ const stackSettings = pickSettings(
  */
 const componentName = "etcd";
 
+function readStackFile(file: string): string {
+  const bytes = readFileSync(file);
+  try {
+    return new TextDecoder("utf-8", { fatal: true }).decode(bytes);
+  } catch (error) {
+    throw new pulumi.RunError(`${file} is not UTF-8: save it as UTF-8 (${errorMessage(error)})`);
+  }
+}
+
 /** Reads and validates the current stack's config. Reports all problems in a single error. */
 export function readStackConfig(): StackConfig {
   const raw = pulumi.runtime.allConfig();
   const file = ["yaml", "yml"].map((end) => `Pulumi.${pulumi.getStack()}.${end}`).find(existsSync);
-  const stackFile = file === undefined ? "" : readFileSync(file);
+  const stackFile = file === undefined ? "" : readStackFile(file);
   const project = pulumi.getProject();
   const { config, problems } = parseStackConfig(raw, hashFileCached, { stackFile, project });
   // This variable is the only way for a program to learn which config keys are secrets.
@@ -91,7 +100,7 @@ export function parseStackConfig(
   {
     stackFile = "",
     project = configNamespace,
-  }: { stackFile?: string | Buffer; project?: string } = {},
+  }: { stackFile?: string; project?: string } = {},
 ): { config: StackConfig; problems: SettingProblem[] } {
   const misplacedKeyProblems = Object.keys(raw).flatMap(
     (key) => checkConfigKey(key, project) ?? [],

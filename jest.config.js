@@ -25,6 +25,9 @@ const stepwise = {
   module: { type: "commonjs", noInterop: true },
 };
 
+/** p-map is only an ES module, so Jest has to compile it. */
+const transformIgnorePatterns = ["(?<!/node_modules/p-map/index)\\.js$"];
+
 const simulated = "<rootDir>/test/model/simulated";
 
 const testEnvironment = "<rootDir>/test/support/jestEnvironment.cjs";
@@ -51,7 +54,8 @@ export default {
       testPathIgnorePatterns: ["/node_modules/", "<rootDir>/test/unit/cli/"],
       testEnvironment,
       setupFilesAfterEnv,
-      transform: { "^.+\\.ts$": ["@swc/jest", strip] },
+      transform: { "\\.[jt]s$": ["@swc/jest", strip] },
+      transformIgnorePatterns,
       moduleNameMapper: {
         "/closure/(serializeClosure|codePaths)$": "<rootDir>/test/support/noClosures.cjs",
       },
@@ -62,7 +66,8 @@ export default {
       setupFilesAfterEnv,
       // The agent says once a minute that it works, by a timer that the model does not wait for.
       fakeTimers: { enableGlobally: true, doNotFake: ["performance"] },
-      transform: { "^.+\\.ts$": ["@swc/jest", stepwise] },
+      transform: { "\\.[jt]s$": ["@swc/jest", stepwise] },
+      transformIgnorePatterns,
       // What the agent's own functions touch is simulated; they themselves are the delivered ones.
       moduleNameMapper: {
         "^@swc/helpers/_/_async_to_generator$": "<rootDir>/test/model/coroutines.ts",

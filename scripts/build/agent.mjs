@@ -28,7 +28,7 @@ try {
     entryNames: "agent",
     target: "node24",
   });
-  const archive = buildReproducibleTarGz({
+  const archive = await buildReproducibleTarGz({
     ...program,
     ...readFolderFiles(systemdUnitsDir, "systemd"),
     ...Object.fromEntries(

@@ -16,10 +16,10 @@ import { toStackConfigKey } from "./configKeys.ts";
  */
 export function recoverLiteralValues(
   received: Readonly<Record<string, unknown>>,
-  stackFile: string | Buffer,
+  stackFile: string,
   project: string,
 ): Record<string, unknown> {
-  const findYamlNode = parseStackFile(decodeStackFile(stackFile), project);
+  const findYamlNode = parseStackFile(stackFile, project);
   return Object.fromEntries(
     Object.entries(received).map(([key, value]) => [
       key,
@@ -47,28 +47,20 @@ function parseStackFile(text: string, project: string): (key: string) => unknown
  * @param received the script after parsing
  */
 export function listFoldedScriptWarnings(
-  stackFile: string | Buffer,
+  stackFile: string,
   project: string,
   received: string | undefined,
 ): string[] {
-  const text = decodeStackFile(stackFile);
   const key = toStackConfigKey("machines");
-  const machines = parseStackFile(text, project)(key);
+  const machines = parseStackFile(stackFile, project)(key);
   const node = isMap(machines) ? machines.get("bootScript", true) : undefined;
   if (!isScalar(node) || !node.range || node.source?.trim() !== received) return [];
   const countLines = (lines = ""): number => lines.match(/\S.*/g)?.length ?? 0;
-  const typed = text.slice(node.range[0], node.range[1]).replace(/^[|>].*/, "");
+  const typed = stackFile.slice(node.range[0], node.range[1]).replace(/^[|>].*/, "");
   const isFolded = countLines(typed) > countLines(received);
   if (!isFolded && !/^!/m.test(node.commentBefore ?? "")) return [];
   const damage = isFolded ? "joined its lines" : "dropped its #! line as a comment";
   return [`${key}.bootScript: YAML has ${damage}. Write \`bootScript: |\` above the script`];
-}
-
-/** Pulumi accepts UTF-16 stack files with a byte order mark, which Windows PowerShell writes. */
-function decodeStackFile(file: string | Buffer): string {
-  if (typeof file === "string") return file;
-  const encoding = { fffe: "utf-16le", feff: "utf-16be" }[file.toString("hex", 0, 2)];
-  return new TextDecoder(encoding).decode(file);
 }
 
 function recoverYamlLiteral(value: unknown, node: unknown): unknown {

@@ -4,7 +4,6 @@
  */
 
 import { formatProblem, type SettingProblem } from "../../contract/util/problems.ts";
-import { isMisreadUtf16 } from "../settings/schemas.ts";
 import type { RecordedClusterState } from "./runRecords.ts";
 
 const path = "machines.bootScript";
@@ -22,9 +21,9 @@ const keepLinesRemedy = "put each command on a line of its own; in YAML, write `
 /** The first flaw that a script has is reported. */
 const scriptFlaws: readonly ScriptFlaw[] = [
   {
-    isIn: isMisreadUtf16,
+    isIn: (script) => script.includes("\0"),
     isFatal: true,
-    rule: "its file is in UTF-16, which a shell cannot read",
+    rule: "it contains a NUL byte",
     remedy: "save the file as UTF-8",
   },
   {

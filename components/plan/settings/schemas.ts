@@ -32,11 +32,6 @@ export function isPlainObject(value: unknown): value is Readonly<Record<string, 
   );
 }
 
-/** Whether text was read as UTF-8 from a file in UTF-16, which Windows PowerShell writes. */
-export function isMisreadUtf16(text: string): boolean {
-  return text.slice(0, 4).includes("\0");
-}
-
 /** Extends a schema to let a Pulumi output or a promise through unchecked. */
 export function allowPulumiOutput<Value>(
   schema: z.ZodType<Value>,

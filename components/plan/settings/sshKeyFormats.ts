@@ -3,7 +3,6 @@
 import { createPrivateKey } from "node:crypto";
 
 import type { SettingProblem } from "../../contract/util/problems.ts";
-import { isMisreadUtf16 } from "./schemas.ts";
 
 type KeyProblem = Pick<SettingProblem, "rule" | "remedy">;
 
@@ -52,8 +51,6 @@ const publicKeyFormats = [
   ["-----BEGIN RSA PUBLIC KEY", "PEM", "ssh-keygen -i -m PEM -f FILE"],
 ] as const;
 
-const utf16Problem = { rule: "its file is in UTF-16", remedy: "save the file as UTF-8" };
-
 /** Whether text is a `.ppk` file, which holds a private key. */
 function isPuttyPrivateKey(key: string): boolean {
   return key.startsWith("PuTTY-User-Key-File");
@@ -61,7 +58,6 @@ function isPuttyPrivateKey(key: string): boolean {
 
 /** Names the format of what was given as a public key; undefined if it may be OpenSSH's. */
 export function checkPublicKeyFormat(key: string): KeyProblem | undefined {
-  if (isMisreadUtf16(key)) return utf16Problem;
   if (isPuttyPrivateKey(key)) {
     const rule = "this is a private key of PuTTY, which only its owner may have";
     return { rule, remedy: "give the line that `puttygen -L FILE` prints" };
@@ -99,7 +95,6 @@ const damagedKeyProblem: KeyProblem = {
  * the first PEM block, and allows text around it and white space within.
  */
 export function checkSshPrivateKey(key: string): KeyProblem | undefined {
-  if (isMisreadUtf16(key)) return utf16Problem;
   if (isPuttyPrivateKey(key)) {
     const remedy = "convert this key of PuTTY with `puttygen FILE -O private-openssh -o NEW_FILE`";
     return { ...notPrivateKeyProblem, remedy };

@@ -4,7 +4,6 @@ import { getInstanceArchitecture } from "../machine/artifacts.ts";
 import { maxBootScriptBytes } from "../machine/bootScript.ts";
 import { validateMaintenanceWindow } from "./maintenanceWindow.ts";
 import type { ResolvedClusterOptions } from "./options.ts";
-import { isMisreadUtf16 } from "./schemas.ts";
 import type { SettingProblem } from "../../contract/util/problems.ts";
 import { hasDebianImages } from "../network/regions.ts";
 
@@ -106,10 +105,7 @@ function validateBootScript({ machines }: ResolvedClusterOptions): SettingProble
   const bytes = Buffer.byteLength(bootScript);
   if (bytes > maxBootScriptBytes) {
     const rule = `it has ${bytes} bytes, and the user data has room for ${maxBootScriptBytes}`;
-    const remedy = isMisreadUtf16(bootScript)
-      ? "save its file as UTF-8: it is in UTF-16"
-      : "let a short script download the rest and run it";
-    return [{ path, rule, remedy }];
+    return [{ path, rule, remedy: "let a short script download the rest and run it" }];
   }
   if (bootScript.startsWith("#cloud-config")) {
     const rule = "this is a cloud-config, and the machine would run it as a shell script";

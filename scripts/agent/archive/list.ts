@@ -4,13 +4,13 @@
  */
 
 import { createHash } from "node:crypto";
+import pMap from "p-map";
 
 import {
   allMemberNames,
   bucketKeys,
   thinnedBackupTag,
 } from "../../../components/contract/names/storage.ts";
-import { mapInBatches } from "../../../components/contract/util/batches.ts";
 import { retryWhileThrottled } from "../adapters/aws/throttling.ts";
 import { BadObjectError } from "../adapters/aws/objectStore.ts";
 import type { Bucket } from "../adapters/aws/s3.ts";
@@ -242,7 +242,7 @@ export async function tagArchiveForExpiry(
     .map(({ key }) => key)
     .filter((key) => (order(key) ?? 1) <= 0)
     .slice(0, maxExpiryTagsPerRun);
-  await mapInBatches(covered, expiryTagConcurrency, (key) => bucket.tag(key, thinnedBackupTag));
+  await pMap(covered, (key) => bucket.tag(key, thinnedBackupTag), { concurrency: expiryTagConcurrency });
   const end = covered.at(-1);
   if (end !== undefined) {
     const key = marked + end.slice(bucketKeys.journal(member).length);

@@ -1,6 +1,7 @@
 /** Decides which steps of a test run start, and keeps the list of failed files between runs. */
 
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import pMap from "p-map";
 import { getStepFile, type TestStep, type TestStepOutcome } from "./testStep.ts";
 
 /** Steps that start in their order. A stage begins when the one before it has ended. */
@@ -17,15 +18,13 @@ export async function runTestStages(
   runStep: (step: TestStep) => Promise<TestStepOutcome>,
 ): Promise<Map<TestStep, TestStepOutcome>> {
   const outcomes = new Map<TestStep, TestStepOutcome>();
+  const runUnlessStopped = async (step: TestStep): Promise<void> => {
+    if (stopsAtFailure && [...outcomes.values()].some(({ failed }) => failed > 0)) return;
+    outcomes.set(step, await runStep(step));
+  };
   for (const { steps, atOnce = 1 } of stages) {
-    const queue = steps.filter(({ skip }) => !skip).values();
-    const drainQueue = async (): Promise<void> => {
-      for (const step of queue) {
-        if (stopsAtFailure && [...outcomes.values()].some(({ failed }) => failed > 0)) return;
-        outcomes.set(step, await runStep(step));
-      }
-    };
-    await Promise.all(Array.from({ length: atOnce }, drainQueue));
+    const wanted = steps.filter(({ skip }) => !skip);
+    await pMap(wanted, runUnlessStopped, { concurrency: atOnce });
   }
   return outcomes;
 }

@@ -1,8 +1,8 @@
 /** Reads why backups were taken, which is in each object's S3 metadata. */
 
 import { HeadObjectCommand, type S3Client } from "@aws-sdk/client-s3";
+import pMap from "p-map";
 import { backupReasonPattern } from "../../../components/contract/api/agentApi.ts";
-import { mapInBatches } from "../../../components/contract/util/batches.ts";
 import { errorMessage } from "../../../components/contract/util/errorMessage.ts";
 import { getHttpStatus } from "../../../components/contract/util/httpStatus.ts";
 import { nameFailedHead } from "../../../components/contract/util/unreadableObject.ts";
@@ -41,8 +41,8 @@ export async function readBackupReasons(
   };
   try {
     // The first goes alone, so that a viewer is denied only once.
-    await mapInBatches(keys.slice(0, 1), 1, readReason);
-    await mapInBatches(keys.slice(1), maxParallelRequests, readReason);
+    await pMap(keys.slice(0, 1), readReason);
+    await pMap(keys.slice(1), readReason, { concurrency: maxParallelRequests });
     return { reasons, problem: undefined };
   } catch (error) {
     const need = "they need the right to read backups, as in operatorPolicy";

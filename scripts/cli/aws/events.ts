@@ -3,7 +3,7 @@
 import { randomBytes } from "node:crypto";
 import { hostname, userInfo } from "node:os";
 import { paginateListObjectsV2, PutObjectCommand, type S3Client } from "@aws-sdk/client-s3";
-import { mapInBatches } from "../../../components/contract/util/batches.ts";
+import pMap from "p-map";
 import { errorMessage } from "../../../components/contract/util/errorMessage.ts";
 import {
   clusterEventLimits,
@@ -132,7 +132,7 @@ export async function readClusterEvents(
           }),
         ),
       );
-    const objects = await mapInBatches(keys, eventReadLimits.atOnce, readVersions);
+    const objects = await pMap(keys, readVersions, { concurrency: eventReadLimits.atOnce });
     for (const [place, batches] of objects.entries()) {
       const key = keys[place] ?? "";
       const { original, isOverwritten } = chooseOriginalEvents(batches);

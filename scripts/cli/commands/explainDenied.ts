@@ -13,7 +13,6 @@ import {
 import { decodeText } from "../terminal/decodeText.ts";
 import { exitCodes, printResult, printJson } from "../terminal/output.ts";
 import { escapeControlCharacters } from "../terminal/untrustedText.ts";
-import { listUnwrappedTexts } from "../terminal/wrappedLines.ts";
 import { readFile } from "node:fs/promises";
 import { getAwsClientConfig } from "../aws/credentials.ts";
 import { activateTargetCluster } from "../stack/target.ts";
@@ -97,31 +96,14 @@ function formatFindings(denials: readonly ExplainedDenial[], others: readonly st
     paragraphs.push(["These errors were not recognised as denials:", ...others].join("\n"));
   return (
     paragraphs.join("\n\n") ||
-    "no denial was recognised in this output. If the run failed, read its last lines; AWS's errors may be on standard error (2>&1)"
-  );
-}
-
-/** Counts the actions, policies and encoded messages that can be read from the text's denials. */
-function countDenialFacts(output: string): number {
-  return parseAccessDenials(output)
-    .flatMap(({ action, policy, encoded }) => [action, policy, encoded])
-    .filter((fact) => fact !== undefined).length;
-}
-
-/** Undoes what saving or pasting has done to the output: encoding, colours, spaces and wrapping. */
-function restoreOutput(bytes: Buffer): string {
-  const plain = stripVTControlCharacters(decodeText(bytes))
-    .replace(/\p{Zs}/gu, " ")
-    .replace(/[\u00ad\u200b\u2060\ufeff]/g, "")
-    .replace(/[“”]/g, '"');
-  return listUnwrappedTexts(plain).reduce((best, each) =>
-    countDenialFacts(each) > countDenialFacts(best) ? each : best,
+    "no denial was recognised in this output. Use the saved output, not a pasted copy. If the run failed, read its last lines; AWS's errors may be on standard error (2>&1)"
   );
 }
 
 /** Reads standard input if no file is given. */
 export async function runExplainDeniedCommand(file?: string, json = false): Promise<number> {
-  const output = restoreOutput(await (file === undefined ? buffer(process.stdin) : readFile(file)));
+  const bytes = await (file === undefined ? buffer(process.stdin) : readFile(file));
+  const output = stripVTControlCharacters(decodeText(bytes, file ?? "the input"));
   const { AWS_REGION, AWS_DEFAULT_REGION } = process.env;
   await activateTargetCluster({ region: AWS_REGION || AWS_DEFAULT_REGION || undefined });
   const denials: ExplainedDenial[] = [];

@@ -68,18 +68,24 @@ export function parseConnectionConfig(
   };
 }
 
+/** No message has the variable's value: the user may have put the private key itself there. */
+function readPemFile(variable: string, path: string): Buffer {
+  let bytes: Buffer;
+  try {
+    bytes = readFileSync(path);
+  } catch (error) {
+    const { code = "" } = error as NodeJS.ErrnoException;
+    throw new UsageError(`${variable} does not name a file that can be read (${code})`);
+  }
+  return Buffer.from(decodeText(bytes, `the file of ${variable}`));
+}
+
 function readTlsFromEnv(
   environment: EnvVariables,
 ): NonNullable<EtcdConnectionConfig["credentials"]> {
   const [ca, cert, key] = etcdctlTlsEnvNames.map((name) => {
     const path = environment[name] ?? "";
-    try {
-      return path === "" ? undefined : Buffer.from(decodeText(readFileSync(path)));
-    } catch (error) {
-      // Do not print the variable's value: the user may have put the private key itself there.
-      const { code = "" } = error as NodeJS.ErrnoException;
-      throw new UsageError(`${name} does not name a file that can be read (${code})`);
-    }
+    return path === "" ? undefined : readPemFile(name, path);
   });
   // etcd3's type requires a CA, but undefined works and selects the system's trust store.
   const rootCertificate = ca as Buffer;

@@ -11,8 +11,8 @@ import {
   type IKeyValue,
   type IOptions,
 } from "etcd3";
+import pMap from "p-map";
 import { agentKeyPrefix } from "../../../components/contract/api/migrationData.ts";
-import { mapInBatches } from "../../../components/contract/util/batches.ts";
 import { NonRetryableError, withRetries } from "../../../components/contract/util/retry.ts";
 import {
   createScanCursor,
@@ -236,9 +236,8 @@ export class FailoverEtcdClient {
 
   /** Reads the given keys in order, now or at a revision, and omits those that do not exist. */
   async readKeys(keys: readonly Buffer[], revision = 0n): Promise<IKeyValue[]> {
-    const answers = await mapInBatches(keys, etcdCallsAtOnce, async (key) =>
-      this.ask(async (client) => client.kv.range({ key, revision: revision.toString() })),
-    );
+    const answers = await pMap(keys, async (key) =>
+      this.ask(async (client) => client.kv.range({ key, revision: revision.toString() })), { concurrency: etcdCallsAtOnce });
     return answers.flatMap(({ kvs }) => kvs);
   }
 

@@ -12,7 +12,7 @@
  * hand-over leaves the source as it was; the next run writes only what differs.
  */
 
-import { mapInBatches } from "../../../components/contract/util/batches.ts";
+import pMap from "p-map";
 import {
   diffKeyPages,
   planOrderedCreates,
@@ -368,10 +368,10 @@ export async function verifyMigration(
 ): Promise<MigrationVerification> {
   const { from, to, report } = request;
   report.now("comparing leases");
-  const wanted = await mapInBatches(await from.leases(), etcdCallsAtOnce, async (id) => ({
+  const wanted = await pMap(await from.leases(), async (id) => ({
     id,
     seconds: await from.leaseSeconds(id),
-  }));
+  }), { concurrency: etcdCallsAtOnce });
   const ended = await verifyLeaseTtls(to, wanted);
   const { differing } = await compareAllKeys(request, revisions);
   if (differing !== undefined) throw new Error(`not as in the old etcd: ${differing}`);

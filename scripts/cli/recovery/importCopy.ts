@@ -3,6 +3,7 @@
 import { Readable } from "node:stream";
 import type { PutObjectCommandInput, S3 } from "@aws-sdk/client-s3";
 import { Upload } from "@aws-sdk/lib-storage";
+import pMap from "p-map";
 import { bucketKeys, thinnedBackupTag } from "../../../components/contract/names/storage.ts";
 import { getHttpStatus } from "../../../components/contract/util/httpStatus.ts";
 import {
@@ -138,15 +139,15 @@ class ObjectCopier {
 
   async copyObjects(objects: readonly ObjectToCopy[]): Promise<void> {
     const left: ObjectToCopy[] = [];
-    await runInPool(objects, maxDirectCopies, async (object) => {
+    await pMap(objects, async (object) => {
       if (await this.#tryDirectCopy(object)) this.copied += 1;
       else left.push(object);
-    });
+    }, { concurrency: maxDirectCopies });
     for (const group of relayGroups) {
       const members = left.filter(
         ({ bytes }) => relayGroups.find(({ maxBytes }) => bytes <= maxBytes) === group,
       );
-      await runInPool(members, group.atOnce, async (object) => this.#relayObject(object));
+      await pMap(members, async (object) => this.#relayObject(object), { concurrency: group.atOnce });
     }
   }
 
@@ -203,23 +204,6 @@ class ObjectCopier {
   #placeCopy(key: string): ExpiringPlace {
     return { ...this.#prefix, key: this.#prefix.key + key };
   }
-}
-
-/** Works on `atOnce` items at a time, and begins no more after a failure. */
-async function runInPool<Item>(
-  items: readonly Item[],
-  atOnce: number,
-  work: (item: Item) => Promise<void>,
-): Promise<void> {
-  // A generator ends for all its readers when one of them throws.
-  const queue = (function* (): Generator<Item> {
-    yield* items;
-  })();
-  await Promise.all(
-    Array.from({ length: atOnce }, async () => {
-      for (const item of queue) await work(item);
-    }),
-  );
 }
 
 export async function readBucketKmsKey(client: S3, bucket: string): Promise<string | undefined> {

@@ -1,12 +1,12 @@
 /** Reads and writes the live keys for a revert. */
 
 import { Range, type IKeyValue, type IRequestOp } from "etcd3";
+import pMap from "p-map";
 import {
   createKeyTest,
   getSelectedName,
   type KeySelection,
 } from "../../../components/contract/api/keySelection.ts";
-import { mapInBatches } from "../../../components/contract/util/batches.ts";
 import { errorMessage } from "../../../components/contract/util/errorMessage.ts";
 import type { AgentResponse } from "../../../components/contract/api/agentApi.ts";
 import { keysResponseLimits } from "../../../components/contract/api/pastKeys.ts";
@@ -80,10 +80,10 @@ export async function planRevertFromLiveKeys(
   const differing = [...past].filter(([key]) => present.get(key)?.isUnchanged !== true);
   const leases = [...new Set(differing.map(([, { lease }]) => lease))].filter((id) => id !== "0");
   let checked = 0;
-  await mapInBatches(leases, etcdCallsAtOnce, async (ID) => {
+  await pMap(leases, async (ID) => {
     if (await hasLeaseEnded(etcd, ID)) ended.add(ID);
     show(`checking leases: ${(checked += 1)} of ${leases.length}`);
-  });
+  }, { concurrency: etcdCallsAtOnce });
   return { ...planRevert(past, compared, ended), revision, present };
 }
 

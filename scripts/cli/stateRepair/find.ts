@@ -7,7 +7,7 @@ import * as iam from "@aws-sdk/client-iam";
 import * as kms from "@aws-sdk/client-kms";
 import * as route53 from "@aws-sdk/client-route-53";
 import * as ssm from "@aws-sdk/client-ssm";
-import { mapInBatches } from "../../../components/contract/util/batches.ts";
+import pMap from "p-map";
 import { nameFailedHead } from "../../../components/contract/util/unreadableObject.ts";
 import { ownerTagKeys } from "../../../components/contract/names/tags.ts";
 import { createS3Client } from "../aws/bucketClient.ts";
@@ -251,7 +251,7 @@ export async function findClusterKmsKeys(
     const found: string[] = [];
     for await (const { Keys = [] } of kms.paginateListKeys({ client, pageSize: 1000 }, {})) {
       const ids = dropEmptyIds(...Keys.map(({ KeyId }) => KeyId)).filter((id) => !known.has(id));
-      const answers = await mapInBatches(ids, kmsCallsAtOnce, isWanted);
+      const answers = await pMap(ids, isWanted, { concurrency: kmsCallsAtOnce });
       found.push(...ids.filter((_, index) => answers[index] === true));
     }
     return found;

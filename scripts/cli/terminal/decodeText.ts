@@ -1,14 +1,15 @@
 /** Decodes the text files that people give to a command. */
 
-const encodingsByMark: Readonly<Record<string, string>> = { fffe: "utf-16le", feff: "utf-16be" };
+import { UsageError } from "./errors.ts";
 
 /**
- * Decodes UTF-8, or UTF-16 as PowerShell's `>` writes it, and ends each line with a line feed.
- * Dropping the NULs also recovers ASCII from UTF-16 that has no byte order mark.
+ * Decodes UTF-8, drops its byte order mark, and ends each line with a line feed.
+ * @param name what to call the file in a message
  */
-export function decodeText(bytes: Buffer): string {
-  return new TextDecoder(encodingsByMark[bytes.toString("hex", 0, 2)])
-    .decode(bytes)
-    .replaceAll("\0", "")
-    .replace(/\r\n?/g, "\n");
+export function decodeText(bytes: Buffer, name: string): string {
+  try {
+    return new TextDecoder("utf-8", { fatal: true }).decode(bytes).replace(/\r\n?/g, "\n");
+  } catch (cause) {
+    throw new UsageError(`${name} is not UTF-8: save it as UTF-8`, { cause });
+  }
 }

@@ -1,5 +1,7 @@
 /** Results go to standard output, everything else to standard error. */
 
+import { styleText } from "node:util";
+
 import { progressReporter } from "./progress.ts";
 import { formatTerminalSafeJson, escapeControlCharacters } from "./untrustedText.ts";
 
@@ -31,13 +33,7 @@ export function printProgress(text: string): void {
   process.stderr.write(`${escapeControlCharacters(text)}\n`);
 }
 
-/** Whether standard output is a terminal that wants colours. */
-function isColourEnabled(): boolean {
-  const { NO_COLOR = "", TERM } = process.env;
-  return process.stdout.isTTY && NO_COLOR === "" && TERM !== "dumb";
-}
-
 /** Colours text green or red, if standard output is a colour terminal. */
 export function colourByHealth(text: string, isGood: boolean): string {
-  return isColourEnabled() ? `\u001b[${isGood ? 32 : 31}m${text}\u001b[39m` : text;
+  return styleText(isGood ? "green" : "red", text);
 }

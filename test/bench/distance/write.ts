@@ -5,7 +5,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { Etcd3 } from "etcd3";
-import { mapInBatches } from "../../../components/contract/util/batches.ts";
+import pMap from "p-map";
 import { parseConnectionConfig } from "../../../scripts/cli/migration/externalEtcd.ts";
 import { etcdCallsAtOnce } from "../../../scripts/cli/migration/failoverClient.ts";
 import { fillLikeKubernetes } from "../../support/etcd/moveEnds.ts";
@@ -22,14 +22,12 @@ else if (kind === "ticks") {
     await Promise.all([client.put("/tick").value(`${second} ${Date.now()}`).exec(), sleep(1000)]);
 } else {
   const [prefix = "", keys, leaseCount] = words;
-  const leases = await mapInBatches(countTo(leaseCount), etcdCallsAtOnce, async () =>
-    client.leaseClient.leaseGrant({ TTL: 3600 }),
-  );
-  await mapInBatches(countTo(keys), etcdCallsAtOnce, async (at) =>
+  const leases = await pMap(countTo(leaseCount), async () =>
+    client.leaseClient.leaseGrant({ TTL: 3600 }), { concurrency: etcdCallsAtOnce });
+  await pMap(countTo(keys), async (at) =>
     client.kv.put({
       key: Buffer.from(`${prefix}${at}/owner`),
       lease: leases[at % leases.length]?.ID ?? "0",
-    }),
-  );
+    }), { concurrency: etcdCallsAtOnce });
 }
 client.close();

@@ -65,7 +65,6 @@ test("every machine gets the script, the policies and the groups", async () => {
 test.each<[NonNullable<EtcdClusterArgs["machines"]>, RegExp]>([
   [{ bootScript: `${"ä".repeat(2048)}x` }, /^[^ä]*4097 bytes, .* room for 4096[^ä]*$/],
   [{ bootScript: "#cloud-config\npackages: [jq]" }, /this is a cloud-config/],
-  [{ bootScript: Buffer.from("x".repeat(3000), "utf16le").toString() }, /it is in UTF-16/],
   [{ bootScript: "./install.sh" }, /this is a file's name/],
   [{ policyArns: ["AmazonSSMManagedInstanceCore"] }, /a managed policy's ARN like/],
   [{ securityGroupIds: ["agents"] }, /a security group's id like/],

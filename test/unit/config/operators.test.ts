@@ -38,7 +38,7 @@ refuses([
   badKey("-----BEGIN PUBLIC KEY-----\nMIIB", /PEM/, /`ssh-keygen -i -m PKCS8 -f FILE`/),
   badKey("-----BEGIN RSA PUBLIC KEY----- MIIB", /PEM/, /`ssh-keygen -i -m PEM -f FILE`/),
   badKey(ppk, /a private key of PuTTY/, /`puttygen -L FILE`/),
-  badKey(Buffer.from(`\uFEFF${ed25519}\r\n`, "utf16le").toString(), /UTF-16/, /as UTF-8/),
+  badKey(Buffer.from(`\uFEFF${ed25519}\r\n`, "utf16le").toString(), /several lines/),
   badKey(`from="10.0.0.1" ${ed25519}`, /begins with one of ssh-ed25519/),
   badKey("~/.ssh/id_ed25519.pub", /begins with one of ssh-ed25519/),
   [

@@ -27,7 +27,7 @@ function raw(values: Values): Record<string, string> {
   );
 }
 
-const read = (values: Values, stackFile: string | Buffer = "", project = "etcd-cluster") =>
+const read = (values: Values, stackFile = "", project = "etcd-cluster") =>
   parseStackConfig(raw(values), () => "", { stackFile, project });
 
 const message = (values: Values, encrypted: string[] = [], project?: string): string =>
@@ -147,13 +147,6 @@ describe("values that Pulumi converts", () => {
       "007": "x",
       Quoted: "8",
     });
-  });
-
-  test("are taken as typed from UTF-16, in both byte orders", () => {
-    const file = Buffer.from("\uFEFFconfig:\n  etcd-cluster:volumeSizeGiB: 0100\n", "utf16le");
-    for (const bytes of [file, Buffer.from(file).swap16()]) {
-      expect(read({ volumeSizeGiB: 64 }, bytes).config.args.volumeSizeGiB).toBe(100);
-    }
   });
 
   test("are taken as typed through an alias too", () => {

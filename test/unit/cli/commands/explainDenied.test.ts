@@ -1,7 +1,6 @@
 /** Tests what `etcd-cluster explain-denied` prints, with a stand-in for STS. */
 
 import assert from "node:assert/strict";
-import { execFileSync } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -58,7 +57,7 @@ test("without a denial, nothing is declared to be in order", async () => {
   );
   assert.equal(
     await explainOutput(["something else"]),
-    "no denial was recognised in this output. If the run failed, read its last lines; AWS's errors may be on standard error (2>&1)\n",
+    "no denial was recognised in this output. Use the saved output, not a pasted copy. If the run failed, read its last lines; AWS's errors may be on standard error (2>&1)\n",
   );
 });
 
@@ -94,11 +93,8 @@ describe("a saved or pasted log gives the same result as the clean one", () => {
     \t${denied}
     error: update failed
 `;
-  const utf16 = Buffer.from(`\ufeff${log.replaceAll("\n", "\r\n")}`, "utf16le");
-  const fold = (input: string, ...flags: string[]): string =>
-    execFileSync("fold", flags, { input, encoding: "utf8" });
 
-  async function assertSameResult(changed: string | Buffer, clean = log): Promise<void> {
+  async function assertSameResult(changed: string): Promise<void> {
     const decode = mock.method(
       STS.prototype,
       "decodeAuthorizationMessage",
@@ -106,7 +102,7 @@ describe("a saved or pasted log gives the same result as the clean one", () => {
         Promise.resolve({ DecodedMessage: JSON.stringify(input) }),
     );
     try {
-      const expected = await explainFile(clean);
+      const expected = await explainFile(log);
       assert.match(expected, /"Action":"s3:CreateBucket","Resource":"arn:aws:s3:::shop"/);
       assert.equal(await explainFile(changed), expected);
     } finally {
@@ -115,43 +111,21 @@ describe("a saved or pasted log gives the same result as the clean one", () => {
   }
 
   for (const [name, changed] of Object.entries({
-    "UTF-16": utf16,
-    "UTF-16, big-endian": Buffer.from(utf16).swap16(),
     "a byte order mark": `\ufeff${log}`,
     CRLF: log.replaceAll("\n", "\r\n"),
-    "no-break spaces": log.replaceAll(" ", "\u00a0"),
-    "curly quotes": log.replace(/"(.*)"/, "“$1”"),
   })) {
     test(name, () => assertSameResult(changed));
   }
 
-  // fold counts bytes, so these logs are ASCII.
-  const ascii = log.replaceAll("é", "e");
-  const widths = Array.from({ length: 61 }, (_, at) => `-w${72 + at}`);
-  for (const [name, wrap] of Object.entries({
-    "wrapped at a column": (width: string) => fold(ascii, width),
-    "wrapped between words": (width: string) => fold(ascii, "-s", width),
-  })) {
-    test(name, async () => {
-      for (const width of widths) await assertSameResult(wrap(width), ascii);
-    });
-    test(`${name}, without trailing spaces`, async () => {
-      for (const width of widths) await assertSameResult(wrap(width).replace(/ +$/gm, ""), ascii);
-    });
-  }
-
-  test("one message that is wrapped once", async () => {
-    const line = `${user} perform: s3:CreateBucket on resource: arn:aws:s3:::shop because no identity-based policy allows it`;
-    await assertSameResult(fold(line, "-w100"), line);
-    await assertSameResult(fold(line, "-s", "-w100").replace(" \n", "\n"), line);
+  test("another encoding is refused", async () => {
+    for (const bytes of [Buffer.from(`\ufeff${log}`, "utf16le"), Buffer.from(log, "latin1")]) {
+      const message = `${join(folder, "up.log")} is not UTF-8: save it as UTF-8`;
+      await assert.rejects(explainFile(bytes), { message });
+    }
   });
 });
 
-test("the longest line of a log that is not wrapped stays apart from the next", async () => {
-  assert.equal(await explainOutput([denied, "Resources:"]), `${denied}\n  ${description}\n`);
-});
-
-test("lines that begin alike are messages of their own, also if they are equally long", async () => {
+test("each line is a message of its own", async () => {
   const upload = (name: string): string =>
     `upload failed: ./${name} to s3://shop/${name} An error occurred (AccessDenied) when calling the PutObject operation: Access Denied`;
   const stamped = [

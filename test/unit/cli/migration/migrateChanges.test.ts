@@ -237,13 +237,17 @@ describe("the other etcd's address and certificates", () => {
     });
     assert.deepEqual(endpoints, ["https://a:1", "https://[::1]:2"]);
   });
-  it("may have a CA file that PowerShell has written", (context) => {
+  it("may have a CA file with a byte order mark and CRLF, but only in UTF-8", (context) => {
     const folder = mkdtempSync(join(tmpdir(), "etcd-ca-"));
     context.after(() => {
       rmSync(folder, { recursive: true });
     });
     const file = join(folder, "ca.crt");
     writeFileSync(file, "\ufeff-----BEGIN CERTIFICATE-----\r\n", "utf16le");
+    assert.throws(() => parseConnectionConfig("a:1", { ETCDCTL_CACERT: file }), {
+      message: "the file of ETCDCTL_CACERT is not UTF-8: save it as UTF-8",
+    });
+    writeFileSync(file, "\ufeff-----BEGIN CERTIFICATE-----\r\n");
     const { credentials } = parseConnectionConfig("a:1", { ETCDCTL_CACERT: file });
     assert.equal(credentials?.rootCertificate.toString(), "-----BEGIN CERTIFICATE-----\n");
   });
