@@ -225,6 +225,7 @@ export const agentCommands = {
     readsKeys: true,
     optional: {
       ...keySelectionOptions,
+      // The command of 0.5.0 sends this beside `since`, which takes precedence.
       "since-seconds": positiveIntegerPattern,
       values: /^yes$/,
       since: positiveIntegerPattern,

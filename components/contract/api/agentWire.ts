@@ -1,11 +1,11 @@
 /**
- * What the CLI sends to a member over SSH. Commands and agents of different releases work together,
- * and an agent compares a viewer's command word for word, so these forms must not change.
+ * What the CLI sends to a member over SSH. A command works with the agents of the previous and the
+ * next minor release, and an agent compares a viewer's command word for word. So a form may change
+ * only after a release whose agent accepts both the old and the new one.
  */
 
 import { z } from "zod";
 
-import type { AgentCommandName } from "./agentApi.ts";
 import { agentBinaryPath } from "../names/machinePaths.ts";
 
 /**
@@ -42,8 +42,9 @@ export const repeatArgv: readonly string[] = [
 ];
 
 /**
- * Prints a member's status until the connection ends. An older agent rejects `--follow`, and is
- * asked repeatedly. A viewer may send only that second form, which the launcher recognises.
+ * Prints a member's status until the connection ends. Only the launcher knows `--follow`, so an
+ * agent that could not install it is asked repeatedly. A viewer may send only that second form,
+ * which the launcher recognises.
  */
 export function buildFollowStatusCommand(isViewer: boolean): string {
   const repeated = encodeRemoteCommand([...repeatArgv, agentBinaryPath, "status"], { root: true });
@@ -60,9 +61,3 @@ export const journalArgv: readonly string[] = [
   "--no-pager",
   "--output=short-iso",
 ];
-
-/** The options that a command can do without. They are dropped if an older agent rejects them. */
-export const newerAgentOptions: Partial<Record<AgentCommandName, readonly string[]>> = {
-  history: ["since", "until", "encoding"],
-  keys: ["plan"],
-};

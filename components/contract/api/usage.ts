@@ -24,7 +24,7 @@ export const usageResponseSchema = z.object({
   /** Less than requested if that depth has too many prefixes to count. */
   depth: z.int(),
   total: usageCountsSchema,
-  /** All leases, whatever the prefix. Older agents omit them. */
+  /** All leases, whatever the prefix. The command refuses an agent that omits them. */
   leases: z.object({ count: z.int(), bytes: z.int() }).optional(),
   /** The largest prefixes first. Each key counts in one of them only. */
   prefixes: z

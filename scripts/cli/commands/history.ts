@@ -10,7 +10,6 @@ import {
 } from "../recovery/restorePoint.ts";
 import { callAgent } from "../remote/agentCalls.ts";
 import { pickMemberForReading } from "../status/members.ts";
-import { addStackFlagsToCommands } from "../stack/suggestedCommands.ts";
 import { formatTable } from "../terminal/table.ts";
 import { formatIsoTime, parseTimeRangeOptions } from "../terminal/time.ts";
 import { printResult, printJson, printProgress } from "../terminal/output.ts";
@@ -55,10 +54,9 @@ export function describeArchiveGaps({ missing = [], until }: KeyHistoryAnswer): 
   ];
 }
 
-/** Prepares the `--json` output. Text whose bytes an older agent has replaced gets no base64. */
+/** Prepares the `--json` output. */
 export function decodeHistory({ encoding, ...found }: KeyHistoryAnswer): object {
-  const decode = (text: string): Buffer | string =>
-    encoding === undefined && text.includes("\ufffd") ? text : Buffer.from(text, encoding);
+  const decode = (text: string): Buffer => Buffer.from(text, encoding);
   const changes = found.changes.map(({ key, value, ...rest }) => ({
     ...rest,
     key: decode(key),
@@ -79,28 +77,16 @@ export async function runKeyHistoryCommand(options: HistoryCommandOptions): Prom
   const selection = parseKeySelection(options);
   const { since, until } = parseTimeRangeOptions(options);
   const { stack, session } = await openCluster();
-  const { member, found } = await session.withSharedBastion(async () => {
+  const found = await session.withSharedBastion(async () => {
     const member = await pickMemberForReading(session, stack.members);
-    // An older agent counts back from when it starts the query, which may be a minute from now.
-    const seconds = Math.ceil((Date.now() - since) / 1000) + 60;
-    const found = await callAgent(session, member, "history", {
-      "since-seconds": seconds,
+    return callAgent(session, member, "history", {
       ...selection,
       values: options.values ? "yes" : undefined,
       since: Math.max(1, since),
       until,
       encoding: "base64",
     });
-    return { member, found };
   });
-  if (found.encoding === undefined) {
-    found.changes = found.changes.filter(({ at }) => at >= since && at <= (until ?? at));
-    printProgress(
-      addStackFlagsToCommands(
-        `${member} has an agent of an earlier release: times may be late, expired leases look like deletions, and bytes that are not UTF-8 are replaced. \`pulumi up\` updates it`,
-      ),
-    );
-  }
   const { events, problems } = await progressReporter.during("reading the events", async () =>
     readCommandEvents(stack, since, found.changes),
   );

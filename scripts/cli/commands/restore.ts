@@ -23,9 +23,9 @@ import {
   type RestoreSourceChoice,
 } from "../recovery/source.ts";
 import { buildFenceFlags, RestoreNotes } from "../recovery/restoreNotes.ts";
+import { formatRollCallReport } from "../recovery/rollCallReport.ts";
 import { queryRestoreReports } from "../recovery/survey.ts";
 import { takePreRestoreBackup, switchGeneration } from "../recovery/switch.ts";
-import { formatRollCallReport, restoreWithoutQuorum } from "../recovery/withoutQuorum.ts";
 import { SshSession } from "../remote/sshSession.ts";
 import { getClusterName, resolveMemberNames, readStackOutputs } from "../stack/outputs.ts";
 import { pickFollowerOrAny } from "../status/members.ts";
@@ -35,7 +35,7 @@ import { CommandRefusedError } from "../terminal/errors.ts";
 import { addReportToError, setInterruptionReport } from "../terminal/interruption.ts";
 import { exitCodes, printResult, printProgress } from "../terminal/output.ts";
 import { isRelativeTime } from "../terminal/time.ts";
-import { formatCliCommand, addStackFlagsToCommands } from "../stack/suggestedCommands.ts";
+import { formatCliCommand } from "../stack/suggestedCommands.ts";
 import { callAgent, isAgentRefusal } from "../remote/agentCalls.ts";
 import {
   describeLogCut,
@@ -54,7 +54,6 @@ export async function runRestoreCommand(options: RestoreCommandOptions): Promise
   const notes = new RestoreNotes(stack, options);
   const run = { stack, session, options, confirmation, named, notes };
   const members = await queryRestoreReports(run);
-  if (members.some(({ tooOld }) => tooOld)) return restoreWithOlderAgents(members, options);
   const plan = planClusterRestore(members, named);
   const note = await notes.findRestoreToFinish(plan.generation);
   if (note !== undefined) {
@@ -226,27 +225,4 @@ async function fenceForRestore(
     });
   }
   await fenceMembers(resolveMemberNames(stack, [...off, ...plan.fenced]), options.timeoutSeconds);
-}
-
-async function restoreWithOlderAgents(
-  members: readonly MemberRestoreReport[],
-  options: RestoreCommandOptions,
-): Promise<number> {
-  const { from, fence } = options;
-  const rule =
-    "the members' agents are of an earlier release, which restores only without a quorum; `pulumi up` updates them. Until then: `etcd-cluster fence` all members but one, restore, and `etcd-cluster unfence` them";
-  if ((from ?? fence ?? options.json) !== undefined) {
-    throw new Error(
-      `${rule}. Leave out --fence and --json. In place of --from, use \`etcd-cluster backup import\` and --copy`,
-    );
-  }
-  printProgress(addStackFlagsToCommands(rule));
-  const fenced =
-    members.flatMap(({ name, isFenced }) => (isFenced ? [name] : [])).join() || undefined;
-  const answer = await restoreWithoutQuorum({ ...options, fenced });
-  if (answer === undefined) return exitCodes.notConfirmed;
-  printResult(
-    `generation ${String(answer.begun)} is starting; \`${formatCliCommand("status")}\` shows its progress`,
-  );
-  return exitCodes.ok;
 }

@@ -2,7 +2,7 @@
 
 import type { KeyspaceUsage, UsageCounts } from "../../../components/contract/api/usage.ts";
 import { assertUtf8Prefix } from "../recovery/restorePoint.ts";
-import { callAgent } from "../remote/agentCalls.ts";
+import { AgentTooOldError, callAgent } from "../remote/agentCalls.ts";
 import { pickMemberForReading } from "../status/members.ts";
 import { UsageError } from "../terminal/errors.ts";
 import { exitCodes, printJson, printProgress, printResult } from "../terminal/output.ts";
@@ -16,6 +16,8 @@ export interface UsageCommandOptions {
   readonly json?: boolean | undefined;
 }
 
+type LeaseUsage = NonNullable<KeyspaceUsage["leases"]>;
+
 const maxTableRows = 20;
 
 const decodeKey = (base64: string): Buffer => Buffer.from(base64, "base64");
@@ -24,17 +26,14 @@ function formatCountCells({ keys, liveBytes, oldBytes, writes }: UsageCounts): s
   return [String(keys), formatByteSize(liveBytes), formatByteSize(oldBytes), String(writes)];
 }
 
-function describeLeases(leases: KeyspaceUsage["leases"]): string[] {
-  if (leases === undefined)
-    return ["Leases: not known, because the agent is of an earlier release."];
-  const { count, bytes } = leases;
+function describeLeases({ count, bytes }: LeaseUsage): string[] {
   return count === 0
     ? []
     : [`Leases in the whole database: ${count} (${formatByteSize(bytes)}), not in the total.`];
 }
 
-function formatUsageTables(usage: KeyspaceUsage): string {
-  const { prefixes, largestKeys, revision, compactRevision, leases } = usage;
+function formatUsageTables(usage: KeyspaceUsage, leases: LeaseUsage): string {
+  const { prefixes, largestKeys, revision, compactRevision } = usage;
   const rows = prefixes.slice(0, maxTableRows).map((group) => {
     const name = formatKeyOrValue(decodeKey(group.prefix));
     const note = name === "" ? "(top level)" : group.direct ? " (direct keys)" : "";
@@ -68,6 +67,7 @@ export async function runUsageCommand(options: UsageCommandOptions): Promise<num
   const { stack, session } = await openCluster();
   const member = await pickMemberForReading(session, stack.members);
   const usage = await callAgent(session, member, "usage", { prefix, depth });
+  if (usage.leases === undefined) throw new AgentTooOldError(member, "it does not count leases");
   if (options.json === true) {
     printJson({
       member,
@@ -75,7 +75,7 @@ export async function runUsageCommand(options: UsageCommandOptions): Promise<num
       prefixes: usage.prefixes.map((group) => ({ ...group, prefix: decodeKey(group.prefix) })),
       largestKeys: usage.largestKeys.map(({ key, bytes }) => ({ key: decodeKey(key), bytes })),
     });
-  } else printResult(formatUsageTables(usage));
+  } else printResult(formatUsageTables(usage, usage.leases));
   if (usage.depth < depth) {
     printProgress(
       `--depth ${depth} has too many prefixes to count, so this is --depth ${usage.depth}: choose a longer --prefix`,

@@ -46,7 +46,6 @@ export interface PreparedMigrationRestore extends AgentResponse<"move-in"> {
 /** Plans the restore. A migration does not fence members, so all of them must be serving. */
 async function planMigrationRestore(cluster: ClusterSshContext): Promise<ClusterRestorePlan> {
   const members = await queryRestoreReports(cluster);
-  for (const { tooOld } of members) if (tooOld) throw tooOld;
   const plan = planClusterRestore(members, []);
   if (plan.hasQuorum && plan.present.length === members.length) return plan;
   throw new Error(

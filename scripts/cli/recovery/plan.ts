@@ -10,8 +10,6 @@ export interface MemberRestoreReport {
   readonly survey: AgentResponse<"survey"> | string;
   /** Whether AWS confirms that the member has no instance, and that none will be launched. */
   readonly isFenced: boolean;
-  /** Set if the agent is too old to have the `survey` command. */
-  readonly tooOld?: Error;
 }
 
 /** Each member's role in a restore. */

@@ -4,7 +4,7 @@ import { checkMemberFenced } from "../aws/fencing.ts";
 import type { SshSession } from "../remote/sshSession.ts";
 import type { StackMember, ClusterStackOutputs } from "../stack/outputs.ts";
 import type { MemberRestoreReport } from "./plan.ts";
-import { AgentTooOldError, AgentCallError, callAgent } from "../remote/agentCalls.ts";
+import { AgentCallError, callAgent } from "../remote/agentCalls.ts";
 
 async function queryRestoreReport(
   session: SshSession,
@@ -14,8 +14,6 @@ async function queryRestoreReport(
   try {
     return { name, survey: await callAgent(session, name, "survey", {}), isFenced: false };
   } catch (error) {
-    if (error instanceof AgentTooOldError)
-      return { name, survey: error.message, isFenced: false, tooOld: error };
     if (!(error instanceof AgentCallError)) throw error;
     return {
       name,

@@ -26,10 +26,7 @@ import { parseAgentAnswer, type SshSession, type RemoteCommandResult } from "./s
 import { verboseLinePrefix } from "../../../components/contract/stored/events.ts";
 import { bucketKeys } from "../../../components/contract/names/storage.ts";
 import { progressReporter } from "../terminal/progress.ts";
-import {
-  newerAgentOptions,
-  encodeRemoteCommand,
-} from "../../../components/contract/api/agentWire.ts";
+import { encodeRemoteCommand } from "../../../components/contract/api/agentWire.ts";
 import { CommandRefusedError } from "../terminal/errors.ts";
 import { formatByteSize } from "../terminal/table.ts";
 import { addStackFlagsToCommands } from "../stack/suggestedCommands.ts";
@@ -61,8 +58,12 @@ export class AgentCallError extends Error {
 /** ssh ended without the agent's answer, so the agent's command may still run, or be done. */
 export class ConnectionLostError extends AgentCallError {}
 
-/** The member's agent does not know a command or an option, and has done nothing. */
-export class AgentTooOldError extends CommandRefusedError {}
+/** The member's agent does not know a command, an option or a fact, and has changed nothing. */
+export class AgentTooOldError extends CommandRefusedError {
+  constructor(member: string, detail: string) {
+    super(`${member}: its agent is of an earlier release: run \`pulumi up\` first (${detail})`);
+  }
+}
 
 /** Whether the agent has answered with a refusal. That is a result, not an interruption. */
 export const isAgentRefusal = (error: unknown): boolean =>
@@ -141,14 +142,9 @@ export async function callAgent<Name extends AgentCommandName>(
           outcome.code,
         );
     }
-    const older = given.filter(([option]) => newerAgentOptions[name]?.includes(option) !== true);
-    if (older.length < given.length)
-      return callAgent(session, member, name, Object.fromEntries(older) as typeof options, seconds);
     // The agent names what it refuses, and then prints its usage.
     const [refusal = ""] = outcome.stderr.trim().split("\n");
-    throw new AgentTooOldError(
-      `${member}: its agent is of an earlier release: run \`pulumi up\` first (${sanitizeToOneLine(refusal) || `ended with ${outcome.code}`})`,
-    );
+    throw new AgentTooOldError(member, sanitizeToOneLine(refusal) || `ended with ${outcome.code}`);
   }
   const parse = spec.readsKeys ? parseUnsanitizedJson : parseSanitizedJson;
   const answer = parseAgentAnswer<object>(outcome, spec.answer ?? z.object({}), parse);

@@ -201,8 +201,7 @@ function suggestMemberCommands({ cause, row, isDispensable }: MemberDiagnosis): 
     outOfMemory: [suggestMemoryRunbook()],
     badEntry: [suggestCrashRunbook()],
     crashing: [suggestCrashRunbook(), logs],
-    // An agent that reports no quota is from an earlier release, which has no `restart` command.
-    frozen: row.quotaBytes === null ? [...replace, logs] : [restart, ...replace],
+    frozen: [restart, ...replace],
     connectionLimit: [
       suggestCommand("runbook too-many-connections", "how to find and stop the client that leaks"),
     ],

@@ -57,7 +57,7 @@ async function expireLease(key: string): Promise<void> {
 
 /** Two `TIME` cells. On a busy host an upload may be late, and then a cell is a range. */
 let [putCell, deletionCell] = ["", ""];
-let [putTime, deletionTime] = ["", ""];
+let deletionTime = "";
 
 test("a deletion has its own time, not that of a retry, and is one row with its count", async () => {
   await fill("/shop/", 1501);
@@ -69,9 +69,7 @@ test("a deletion has its own time, not that of a retry, and is one row with its 
   await cluster.client.kv.deleteRange(prefixRange("/shop/"));
   const rows = await listRows("--prefix", "/shop/");
   [putCell = "", deletionCell = ""] = rows.slice(-2).map((row) => row[1]);
-  [putTime = "", deletionTime = ""] = [putCell, deletionCell].map((cell) =>
-    cell.split("..").at(-1),
-  );
+  deletionTime = deletionCell.split("..").at(-1) ?? "";
   assert.deepEqual(rows.slice(-2), [
     ["14", putCell, "operator (person unknown)", "put", "/shop/1500"],
     ["15", deletionCell, "operator (person unknown)", "delete", "1501 keys: /shop/0000, …"],
@@ -80,14 +78,6 @@ test("a deletion has its own time, not that of a retry, and is one row with its 
   const period = ["--since", deletionTime, "--until", deletionTime];
   const keys = await listRows("--prefix", "/shop/", "--each-key", ...period);
   assert.deepEqual([keys.length, keys[1500]?.slice(3)], [1501, ["delete", "/shop/1500"]]);
-});
-
-test("an agent of an earlier release still answers, and --until holds", async (t) => {
-  cluster.hasEarlierAgent = true;
-  t.after(() => (cluster.hasEarlierAgent = false));
-  const { stdout, stderr } = await cluster.run(["history", "--until", putTime]);
-  assert.match(stdout, /\n14 +\S+ +operator \(person unknown\) +put +\/shop\/1500$/);
-  assert.match(stderr, /m1 has an agent of an earlier release/);
 });
 
 test("the plan says that a change at exactly --at is kept, and its remedy undoes it", async () => {

@@ -39,9 +39,6 @@ import { ensureDefaultEtcd, ensureEtcdVersion } from "./etcdPrograms.ts";
 import { prepareTlsListener } from "./tlsFlags.ts";
 import { shippedCommand } from "../shippedCommand.ts";
 
-/** Options that the agents of the first releases refuse. */
-const newerOptions = ["--since", "--until", "--encoding", "--plan", "--key"];
-
 const callerIdentity =
   "<GetCallerIdentityResponse><GetCallerIdentityResult><Account>123456789012</Account><Arn>arn:aws:iam::123456789012:user/ada</Arn></GetCallerIdentityResult></GetCallerIdentityResponse>";
 
@@ -174,7 +171,7 @@ export async function startArchivedCluster(version?: EtcdVersion) {
     const start = argv.findIndex((word) => ["status", "history", "keys"].includes(word));
     const [name = "", ...args] = argv.slice(start).map((word) => word.replaceAll("$$", "$"));
     if (name === "status") return [0, JSON.stringify({ role: "follower" })];
-    if (cluster.hasEarlierAgent && args.some((word) => newerOptions.includes(word))) return [2, ""];
+    if (cluster.hasEarlierAgent && args.includes("--key")) return [2, ""];
     const work = mkdtempSync(join(folder, "work-"));
     const live = {
       index: 0,
@@ -260,6 +257,7 @@ sys.exit(code)
     record,
     /** Where and as whom the agent reaches etcd. */
     listener: { address, ca: authority.certificate, client: operator },
+    /** Whether the agent refuses `--key`, as that of 0.5.0 does. */
     hasEarlierAgent: false,
     /** Whether the agent's own etcd answers it. */
     hasLiveReading: true,

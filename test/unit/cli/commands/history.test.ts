@@ -71,15 +71,13 @@ test("a request is one row, which counts its keys even if the answer has left so
   ]);
 });
 
-test("JSON claims no exact bytes where an earlier agent has replaced some", () => {
-  const change = { revision: 7, at: 0, kind: "put", key: "é", value: "\ufffd" } as const;
-  assert.deepEqual(
-    JSON.parse(formatTerminalSafeJson(decodeHistory({ changes: [change], omitted: 0 }))),
-    {
-      changes: [{ ...change, keyBase64: "w6k=" }],
-      omitted: 0,
-    },
-  );
+test("JSON has a key both as text and as its exact bytes", () => {
+  const change = { revision: 7, at: 0, kind: "delete", key: base64("é") } as const;
+  const decoded = decodeHistory({ changes: [change], omitted: 0, encoding: "base64" });
+  assert.deepEqual(JSON.parse(formatTerminalSafeJson(decoded)), {
+    changes: [{ ...change, key: "é", keyBase64: "w6k=" }],
+    omitted: 0,
+  });
 });
 
 test("a prefix that is not UTF-8 is refused", async () => {

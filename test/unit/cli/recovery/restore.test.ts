@@ -9,7 +9,7 @@ import {
 import {
   formatRollCallReport as inWords,
   type RollCallReport,
-} from "../../../../scripts/cli/recovery/withoutQuorum.ts";
+} from "../../../../scripts/cli/recovery/rollCallReport.ts";
 import type { SshSession } from "../../../../scripts/cli/remote/sshSession.ts";
 import { progressReporter } from "../../../../scripts/cli/terminal/progress.ts";
 import { outcome } from "../outcomes.ts";

@@ -10,7 +10,7 @@ import {
 } from "../../../../scripts/cli/remote/agentCalls.ts";
 import { outcome } from "../outcomes.ts";
 
-test("an agent that rejects a valid call is too old, after a try without the newer options", async () => {
+test("an agent that rejects a valid call is too old, and is not asked again", async () => {
   const sent: string[] = [];
   const run = (_: string, command: string) => {
     sent.push(
@@ -25,10 +25,7 @@ test("an agent that rejects a valid call is too old, after a try without the new
     callAgent(session, "m1", "keys", { prefix: "$a", plan: "yes" }),
     AgentTooOldError,
   );
-  assert.deepEqual(sent, [
-    "systemd-run keys --prefix $$a --plan yes",
-    "systemd-run keys --prefix $$a",
-  ]);
+  assert.deepEqual(sent, ["systemd-run keys --prefix $$a --plan yes"]);
   await assert.rejects(
     callAgent(session, "m1", "restore", { copy: "a b" }),
     /m1: --copy a b must match/,

@@ -203,8 +203,6 @@ const clusters: [string, State[], string][] = [
     "alarms",
   ],
   ["serves, but m3 is not healthy", onM3({ ...frozen, isDefragmenting: true }), wait],
-  // The agent of an earlier release reports no quota, and cannot restart etcd.
-  ["serves, but m3 is not healthy", onM3({ ...frozen, quotaBytes: undefined }), "replace m3"],
   [
     "serves, but m3 is not healthy",
     onM3(silent({ hasNoMachine: true, isLaunchSuspended: true })),
