@@ -61,23 +61,15 @@ export default {
       comment:
         "Only an entry point imports a command. Move what two commands need into one of the other folders of scripts/cli.",
       severity: "error",
-      from: { pathNot: "^scripts/(cli/main|operator)/" },
+      from: { pathNot: "^scripts/cli/main/" },
       to: { path: "^scripts/cli/commands/" },
-    },
-    {
-      name: "older-scripts-stand-apart",
-      comment:
-        "scripts/operator is the older command line. It uses scripts/cli, never the reverse.",
-      severity: "error",
-      from: { path: "^scripts/cli/" },
-      to: { path: "^scripts/operator/" },
     },
     {
       name: "commands-know-the-contract-only",
       comment:
         "The operator's commands work on clusters of other releases, so they rely only on components/contract. `policy` works on no cluster: it describes this release's program.",
       severity: "error",
-      from: { path: "^scripts/(cli|operator)/", pathNot: "^scripts/cli/commands/policy\\.ts$" },
+      from: { path: "^scripts/cli/", pathNot: "^scripts/cli/commands/policy\\.ts$" },
       to: { path: ["^components/(?!contract/)", "^scripts/agent/"] },
     },
     {
@@ -178,7 +170,7 @@ export default {
       name: "users-machines-know-no-lab",
       comment: "Code that users run against AWS must work without the lab and the tests.",
       severity: "error",
-      from: { path: "^scripts/(cli|operator|accept)/" },
+      from: { path: "^scripts/(cli|accept)/" },
       to: { path: ["^lab/", "^test/"] },
     },
     {

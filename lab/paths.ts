@@ -38,7 +38,7 @@ export const debianArchiveCacheFolder = join(buildCacheFolder, "debian-archive")
 /** Node's compile cache for the Pulumi program, its packages and the lab's providers. */
 export const nodeCompileCacheFolder = join(buildCacheFolder, "compiled");
 
-/** The loopback port of the lab's AWS API, for Pulumi's providers and the operator scripts. */
+/** The loopback port of the lab's AWS API, for Pulumi's providers and `etcd-cluster`. */
 export const labApiPort = Number(process.env["ETCD_LAB_PORT"] ?? 4589);
 
 /** The loopback port of moto, the AWS emulator. Only the lab's API front calls it. */

@@ -5,41 +5,16 @@ import { errorMessage } from "../host/errorMessage.ts";
 import { daemonReadyFile } from "../paths.ts";
 import { formatShellExports, ensureLabEnvironment } from "./environment.ts";
 import { logToStderr as log } from "../toolchain/progress.ts";
-import { AlreadyReportedError, fetchStatusJson, fetchStatusTable } from "./status.ts";
+import { AlreadyReportedError } from "./errors.ts";
 
-const [command = "", ...rest] = process.argv.slice(2);
+const [command = ""] = process.argv.slice(2);
 /** The value of STACK; empty if the user did not set it. */
 const requestedStack = process.env["STACK"] ?? "";
 const stackName = requestedStack === "" ? "dev" : requestedStack;
 
-/** If PROGRAM names a Pulumi program's folder, the operator targets act on AWS, not the lab. */
-const programFolder = process.env["PROGRAM"] ?? "";
-
-/** Runs an operator script against the lab, or against the stack in PROGRAM. */
-async function runOperatorTarget(...args: string[]): Promise<void> {
-  const { runOperatorScript, wantsHelp } = await import("./operator.ts");
-  if (wantsHelp()) {
-    process.exitCode = await runOperatorScript(args.slice(0, 1), {});
-    return;
-  }
-  process.exitCode =
-    programFolder === ""
-      ? await runOperatorScript(args, await requireLabEnvironment())
-      : await runOperatorScript(
-          args,
-          requestedStack === "" ? {} : { PULUMI_STACK: requestedStack },
-          programFolder,
-        );
-}
-
 /** Fails at once if no lab is running, so that the user does not wait for a toolchain build. */
 async function requireLabEnvironment(): Promise<Record<string, string>> {
-  if (!existsSync(daemonReadyFile)) {
-    throw new Error(
-      "no lab is running; `make up` starts one. For a cluster on AWS, name the folder of its Pulumi program: " +
-        "`export PROGRAM=.` if it is this checkout",
-    );
-  }
+  if (!existsSync(daemonReadyFile)) throw new Error("no lab is running; `make up` starts one");
   return ensureLabEnvironment(stackName, log);
 }
 
@@ -63,29 +38,14 @@ const commandHandlers: Record<string, () => Promise<void>> = {
     await ensureBundlesBuilt().catch(() => undefined);
     process.stdout.write(`${formatShellExports(await ensureLabEnvironment(stackName, log))}\n`);
   },
-  status: async () => {
-    if ((await import("./operator.ts")).wantsHelp()) return runOperatorTarget("status");
-    if (process.env["WATCH"]) return runOperatorTarget("watch");
-    if (programFolder !== "")
-      return runOperatorTarget("status", ...(process.env["JSON"] ? ["--json"] : []));
-    const environment = await requireLabEnvironment();
-    const text = process.env["JSON"]
-      ? await fetchStatusJson(environment)
-      : await fetchStatusTable(environment);
-    process.stdout.write(`${text}\n`);
-  },
-  operator: () => runOperatorTarget(...rest),
-  accept: async () => {
-    const { execAcceptanceRun } = await import("./operator.ts");
-    execAcceptanceRun();
-  },
   fault: async () => {
     const { runMakeFault, parseFaultRequest } = await import("./fault.ts");
     const request = parseFaultRequest(process.env);
+    const program = process.env["PROGRAM"] || undefined;
     // Without KIND, `make fault` only lists the kinds, which needs no running lab.
     await runMakeFault(
       request.kind === undefined ? {} : await requireLabEnvironment(),
-      { ...request, program: programFolder || undefined, stack: requestedStack || undefined },
+      { ...request, program, stack: requestedStack || undefined },
       log,
     );
   },

@@ -12,11 +12,11 @@ import { ensureMotoInstalled } from "../toolchain/moto.ts";
 import type { LineLogger } from "../toolchain/progress.ts";
 import { ensureDaemon } from "./daemon.ts";
 import { ensureLabEnvironment, readStackRegion } from "./environment.ts";
+import { AlreadyReportedError } from "./errors.ts";
 import { acquireLabLock } from "./lock.ts";
 import { formatUnsupportedCalls } from "./officialProvider.ts";
 import { pulumiLogFile, runPulumiUp } from "./pulumiUp.ts";
 import { StageRunner } from "./stages.ts";
-import { AlreadyReportedError } from "./status.ts";
 
 /** Suggests commands to try after `make up`. */
 function formatNextCommands(stack: string): string {

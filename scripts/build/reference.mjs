@@ -175,12 +175,6 @@ function formatNodeGroupSection() {
   ].join("\n\n");
 }
 
-/** A heading keeps the anchor that it had in 0.4.0, when its type's name ended in `Args`. */
-const formatHeading = (name) =>
-  name.endsWith("Inputs")
-    ? `## ${name}\n\n<a id="${name.replace(/Inputs$/, "Args").toLowerCase()}"></a>`
-    : `## ${name}`;
-
 /** Arguments that mean the same for a part as for `EtcdCluster`, whose page describes them. */
 const sharedPartArguments = new Set([
   "region",
@@ -226,7 +220,7 @@ function formatInterfaceSections(first, seen, shared = new Set()) {
     first === "EtcdCluster"
       ? "[Architecture](../internals/architecture.md) shows what it creates."
       : getDocstringParagraphs(findTypeDeclaration(first));
-  const heading = `${formatHeading(first)}\n\n${description}\n\n${items.join("\n")}`;
+  const heading = `## ${first}\n\n${description}\n\n${items.join("\n")}`;
   const next = members.flatMap((member) =>
     [member, ...(member.parameters ?? [])].flatMap(({ type }) =>
       listReferencedInterfaces(type?.getText() ?? ""),
@@ -244,9 +238,6 @@ function stripDefaultSentence(text, value) {
     .filter((sentence) => !repeats.includes(dropTicks(sentence)))
     .join(" ");
 }
-
-/** The help of a make target of the older command line ends with the command that replaces it. */
-const successorPattern = /\(now `etcd-cluster [^`]+`\)$/;
 
 const generatedPageNotice =
   "<!-- Written by npm run generate, from scripts/build/reference.mjs. -->";
@@ -309,17 +300,11 @@ function renderReferencePages() {
         "To operate a cluster, use [`etcd-cluster`](cli.md). See also [Tests](../contributing/tests.md).",
         formatMarkdownTable(
           ["target", "description"],
-          targets
-            .filter(([, , text]) => !successorPattern.test(text))
-            .map(([, name, text]) => [
-              formatInlineCode(`make ${name}`),
-              escapeTableCell(text.replaceAll("$$", "$")),
-            ]),
+          targets.map(([, name, text]) => [
+            formatInlineCode(`make ${name}`),
+            escapeTableCell(text.replaceAll("$$", "$")),
+          ]),
         ),
-        `These older targets keep working, and \`make help\` shows their variables and the commands that replace them: ${targets
-          .filter(([, , text]) => successorPattern.test(text))
-          .map(([, name]) => formatInlineCode(name))
-          .join(", ")}.`,
         "## Test suites",
         formatMarkdownTable(
           ["target", "what it tests", "needs"],

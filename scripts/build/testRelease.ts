@@ -29,7 +29,7 @@ const rows: readonly Row[] = [
  * command line into every `make` that a test starts.
  */
 const ignoredVariablePattern =
-  /^((FAULT|ROLL|RUNBOOK|EXAMPLES?|PROJECT|CLIENT|SECURITY|SIZE)(_\w+)?|RUNS|LABS|LOAD|WEATHER|STACK|PROGRAM|PROVIDER|ARGS|UPDATE_GOLDEN|TEST_RESULTS_DIR|ETCD_LAB_CLAIMS|MAKEFLAGS)$/;
+  /^((FAULT|ROLL|RUNBOOK|EXAMPLES?|PROJECT|CLIENT|SECURITY|SIZE)(_\w+)?|RUNS|LABS|LOAD|WEATHER|STACK|PROGRAM|PROVIDER|UPDATE_GOLDEN|TEST_RESULTS_DIR|ETCD_LAB_CLAIMS|MAKEFLAGS)$/;
 
 /** The results of the rows that have ended, by their commands. */
 const resultsSchema = z.record(

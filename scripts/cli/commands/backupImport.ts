@@ -6,15 +6,10 @@ import {
   copyImportObjects,
   describeImportObjects,
   findImportObjects,
-  type BackupImportObjects,
 } from "../recovery/otherCluster.ts";
 import { callAgent } from "../remote/agentCalls.ts";
 import { SshSession } from "../remote/sshSession.ts";
-import {
-  requireBackupBucket,
-  readStackOutputs,
-  type ClusterStackOutputs,
-} from "../stack/outputs.ts";
+import { requireBackupBucket, readStackOutputs } from "../stack/outputs.ts";
 import type { OperatorConfirmation } from "../stack/confirmation.ts";
 import { exitCodes, printResult, printProgress } from "../terminal/output.ts";
 import { formatCliCommand } from "../stack/suggestedCommands.ts";
@@ -53,38 +48,22 @@ export function assertReadyForImport(
 export interface BackupImportOptions {
   readonly from: string;
   readonly key?: string | undefined;
-  /** The other cluster's `clusterUid`, if it is to be checked. */
-  readonly uid?: string | undefined;
 }
 
-interface BackupImportPlan {
-  readonly stack: ClusterStackOutputs;
-  readonly cluster: string;
-  readonly found: BackupImportObjects;
-  readonly key: string | undefined;
-  readonly states: readonly MemberFencingState[];
-}
-
-/** Checks both clusters, and prints what would be imported. Changes nothing. */
-export async function planBackupImport(
-  { from, key, uid }: BackupImportOptions,
+export async function runBackupImportCommand(
+  { from, key }: BackupImportOptions,
   confirmation: OperatorConfirmation,
-): Promise<BackupImportPlan> {
+): Promise<number> {
   const stack = await readStackOutputs();
   const cluster = await readClusterNameTag(stack.members);
   confirmation.check(cluster);
-  const found = await findImportObjects({ from, to: requireBackupBucket(stack), key, uid });
+  const found = await findImportObjects({ from, to: requireBackupBucket(stack), key });
   const states = await Promise.all(
     stack.members.map(async (each) => ({ name: each.name, alive: await checkMemberFenced(each) })),
   );
   assertReadyForImport(found.own, states);
   printResult(describeImportObjects(found));
-  return { stack, cluster, found, key, states };
-}
-
-/** Copies the other cluster's objects, and has a member make a backup of them. */
-export async function applyBackupImport(plan: BackupImportPlan): Promise<number> {
-  const { stack, cluster, found, key, states } = plan;
+  if (!(await confirmation.ask(cluster, "import it"))) return exitCodes.notConfirmed;
   await copyImportObjects(found);
   const session = new SshSession(stack);
   const running = states.flatMap(({ name, alive }) => (alive === undefined ? [] : [name]));
@@ -96,13 +75,4 @@ export async function applyBackupImport(plan: BackupImportPlan): Promise<number>
   // Scripts read the backup's key from the last line of output.
   printResult(backup.key);
   return exitCodes.ok;
-}
-
-export async function runBackupImportCommand(
-  options: BackupImportOptions,
-  confirmation: OperatorConfirmation,
-): Promise<number> {
-  const plan = await planBackupImport(options, confirmation);
-  const isConfirmed = await confirmation.ask(plan.cluster, "import it");
-  return isConfirmed ? applyBackupImport(plan) : exitCodes.notConfirmed;
 }

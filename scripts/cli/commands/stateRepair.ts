@@ -168,7 +168,7 @@ export async function runStateRepairCommand(
   return repairPulumiState({ apply: true, takesBack, how: "--confirm" });
 }
 
-export interface StateRepairOptions {
+interface StateRepairOptions {
   /** False means a dry run. */
   readonly apply: boolean;
   /** Whether to undo replacements that had started. */
@@ -185,11 +185,7 @@ export async function releaseStackLock(): Promise<void> {
 }
 
 /** Repairs the state, or says what that would do; returns the exit code. */
-export async function repairPulumiState({
-  apply,
-  takesBack,
-  how,
-}: StateRepairOptions): Promise<number> {
+async function repairPulumiState({ apply, takesBack, how }: StateRepairOptions): Promise<number> {
   await stopOrphanedPlugins(apply);
   if (!repairFileBackend(apply)) {
     printEscaped(`the state cannot be read until then; ${how} removes it and continues`);

@@ -5,7 +5,7 @@ import { runCliMain } from "../terminal/errors.ts";
 import { exitCodes } from "../terminal/output.ts";
 import { createCliProgram } from "./program.ts";
 
-await runCliMain("etcd-cluster", async () => {
+await runCliMain(async () => {
   try {
     await createCliProgram().parseAsync();
     return Number(process.exitCode ?? exitCodes.ok);

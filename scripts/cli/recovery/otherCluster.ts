@@ -52,22 +52,14 @@ export function chooseBackupToImport(
   return { key: found.key, ...(key === undefined ? { logFrom } : {}) };
 }
 
-/**
- * Throws if the other bucket is this cluster's own, or does not belong to the given cluster uid.
- */
+/** Throws if the other bucket is this cluster's own. */
 export function assertDifferentCluster(
   own: ClusterRecordSummary,
   other: ClusterRecordSummary,
-  uid = other.clusterUid,
 ): void {
-  if (other.clusterUid !== uid) {
+  if (own.clusterUid === other.clusterUid) {
     throw new Error(
-      `the bucket belongs to cluster ${other.clusterUid}, not ${uid}; check that it is the right bucket`,
-    );
-  }
-  if (own.clusterUid === uid) {
-    throw new Error(
-      `${uid} is this cluster: its backups are already there, use \`etcd-cluster restore --copy\``,
+      `${other.clusterUid} is this cluster: its backups are already there, use \`etcd-cluster restore --copy\``,
     );
   }
 }
@@ -94,12 +86,11 @@ export interface BackupImportObjects extends ImportBuckets {
 interface ImportRequest {
   readonly from: string;
   readonly to: string;
-  readonly uid?: string | undefined;
 }
 
 /** Reads both clusters' records, and throws unless they are of different clusters. */
 export async function openImportBuckets(
-  { to, uid, ...request }: ImportRequest,
+  { to, ...request }: ImportRequest,
   createClient: (bucket: string) => Promise<S3> = createBucketClient,
 ): Promise<ImportBuckets> {
   const from = parseBucketName(request.from);
@@ -108,7 +99,7 @@ export async function openImportBuckets(
     readRecordSummary(source, from),
     readRecordSummary(destination, to),
   ]);
-  assertDifferentCluster(own, other, uid);
+  assertDifferentCluster(own, other);
   return { from, to, clients: { source, destination }, uid: other.clusterUid, own, other };
 }
 

@@ -1,4 +1,4 @@
-/** Runs a command of either command line: selects the cluster, and records the command's event. */
+/** Runs a command: selects the cluster, and records the command's event. */
 
 import { errorMessage } from "../../../components/contract/util/errorMessage.ts";
 import type { CommandOutcome } from "../../../components/contract/stored/events.ts";
@@ -23,8 +23,6 @@ export interface CommandSpec extends CommandInvocation {
   /** A command that neither changes nor reveals data is not recorded. */
   readonly isReadOnly: boolean;
   readonly printsTarget: boolean;
-  /** With another account's credentials, the older scripts still do what needs only SSH. */
-  readonly allowsOtherAccount?: true;
 }
 
 /** A command's exit code, or the error that it threw. */
@@ -77,7 +75,7 @@ export async function runCommand(spec: CommandSpec, run: () => Promise<number>):
     if (target.bucket === undefined && target.account === undefined) return;
     const { identifyCaller } = await import("../aws/credentials.ts");
     const caller = await identifyCaller("quick").catch((error: unknown) => {
-      if (error instanceof CommandRefusedError && !spec.allowsOtherAccount) throw error;
+      if (error instanceof CommandRefusedError) throw error;
       warn(error);
     });
     if (caller === undefined || target.bucket === undefined) return;

@@ -24,7 +24,6 @@ function exitForClosedStdout(): never {
  * @param onStdoutClosed handles a closed stdout; by default `exitForClosedStdout`
  */
 export async function runCliMain(
-  name: string,
   script: () => Promise<number>,
   onStdoutClosed: () => void = exitForClosedStdout,
 ): Promise<void> {
@@ -35,7 +34,7 @@ export async function runCliMain(
     process.exitCode = await script();
   } catch (error) {
     // Escape the message: it may quote text that a compromised machine controls.
-    process.stderr.write(`${name}: ${escapeControlCharacters(errorMessage(error))}\n`);
+    process.stderr.write(`etcd-cluster: ${escapeControlCharacters(errorMessage(error))}\n`);
     process.exitCode = error instanceof UsageError ? 2 : 1;
   }
 }

@@ -36,7 +36,6 @@ const older = `backups/m1/g000002-${rest(9, 50, "older")}`;
 const newest = `backups/m3/g000003-${rest(2, 40, "newest")}`;
 
 interface ImportFacts {
-  readonly uid: string;
   readonly other: ClusterRecordSummary;
   readonly own: ClusterRecordSummary;
   readonly keys: readonly string[];
@@ -44,14 +43,13 @@ interface ImportFacts {
   readonly members: readonly MemberFencingState[];
 }
 
-function decide({ uid, other, own, keys, key, members }: ImportFacts) {
-  assertDifferentCluster(own, other, uid);
+function decide({ other, own, keys, key, members }: ImportFacts) {
+  assertDifferentCluster(own, other);
   assertReadyForImport(own, members);
   return chooseBackupToImport(other, keys, key);
 }
 
 const facts: ImportFacts = {
-  uid: theirs,
   other: { clusterUid: theirs, generation: 3, source: { kind: "snapshot" } },
   own: { clusterUid: ours, generation: 1, source: { kind: "new" } },
   keys: [older, newest, "backups/m1/something-else"],
@@ -89,10 +87,9 @@ describe("what is imported", () => {
     ImportFacts["members"][0],
   ];
   const refused: [string, Partial<ImportFacts>, RegExp][] = [
-    ["of another cluster than was named", { uid: ours }, /belongs to cluster 1111.*not 2222/],
     [
       "its own",
-      { uid: theirs, own: { ...facts.own, clusterUid: theirs } },
+      { own: { ...facts.own, clusterUid: theirs } },
       /is this cluster:.*etcd-cluster restore --copy/,
     ],
     [
