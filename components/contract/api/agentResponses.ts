@@ -1,7 +1,7 @@
 /**
  * Schemas for the JSON responses of the agent's commands. Callers parse every response, because the
- * machine may be compromised or run another release. New fields must be optional, and no field is
- * ever renamed.
+ * machine may be compromised or run another release. New fields must be optional, and a field stays
+ * for as long as the previous minor release's command needs it.
  */
 
 import { z } from "zod";
@@ -143,8 +143,6 @@ export const statusResponseSchema = z.object({
       /** From when this member last led, so only the leader's is current. */
       access: unmanagedUsersSchema.optional(),
       defragmentation: defragResultSchema.optional(),
-      /** The old name of `defragmentation`, kept for scripts that still read it. */
-      budget: defragResultSchema.optional(),
     })
     .optional(),
 });

@@ -40,8 +40,6 @@ import { describeRecoveryStep } from "../adapters/machine/recoveryStep.ts";
 
 type StatusAnswer = AgentResponse<"status">;
 
-type UpkeepStatusFields = UpkeepState & { readonly budget: UpkeepState["defragmentation"] };
-
 /** The contract's fields of `status`, and extra ones for an operator who runs it on the machine. */
 interface MachineStatus extends StatusAnswer {
   readonly name: string;
@@ -50,7 +48,7 @@ interface MachineStatus extends StatusAnswer {
   readonly service: ServiceState;
   readonly configSha256: string | undefined;
   readonly agent: AgentState | undefined;
-  readonly upkeep?: UpkeepStatusFields;
+  readonly upkeep?: UpkeepState;
 }
 
 const factTimeoutSeconds = 5;
@@ -227,7 +225,7 @@ async function readDivergedCopies(): Promise<Pick<StatusAnswer, "divergedCopies"
 }
 
 /** Merges the results of upkeep with those of clearing the NOSPACE alarm. */
-async function readUpkeepStatus(): Promise<UpkeepStatusFields | undefined> {
+async function readUpkeepStatus(): Promise<UpkeepState | undefined> {
   const [upkeep, { problem, ...noSpace }] = await Promise.all([
     readUpkeepState(),
     readNoSpaceState(),
@@ -241,8 +239,5 @@ async function readUpkeepStatus(): Promise<UpkeepStatusFields | undefined> {
     ...upkeep.problems,
     ...(problem === undefined ? {} : { defragmentation: problem }),
   };
-  // `budget` is the earlier name, which scripts may still read.
-  return at === undefined
-    ? undefined
-    : { ...upkeep, ...noSpace, at, problems, defragmentation, budget: defragmentation };
+  return at === undefined ? undefined : { ...upkeep, ...noSpace, at, problems, defragmentation };
 }

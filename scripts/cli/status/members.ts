@@ -132,9 +132,6 @@ export function buildMemberStatusRow(
 ): MemberStatusRow {
   const facts = parseAgentAnswer(outcome, statusResponseSchema);
   const known: AgentStatusAnswer = typeof facts === "string" ? {} : facts;
-  // `budget` is the former name of `defragmentation`; an agent may report either, so set both.
-  const last = known.upkeep?.defragmentation ?? known.upkeep?.budget;
-  const bothNames = last === undefined ? {} : { defragmentation: last, budget: last };
   const isSilent = outcome.code === sshFailureExitCode || outcome.timedOut;
   const silent = isSilent ? "unreachable: " : "";
   const failure = isSilent ? "noSsh" : "agentFails";
@@ -166,7 +163,7 @@ export function buildMemberStatusRow(
     agent: known.agent ?? null,
     notice: known.notice ?? null,
     ...(known.divergedCopies && { divergedCopies: known.divergedCopies }),
-    upkeep: known.upkeep === undefined ? null : { ...known.upkeep, ...bothNames },
+    upkeep: known.upkeep ?? null,
     ageMs: known.ageMs,
     unknown: known.unknown,
     etcdMembers: known.etcdMembers,

@@ -53,12 +53,11 @@ async function printed(upkeep: UpkeepState, noSpace: NoSpaceClearingState = {}):
   return JSON.parse(JSON.stringify((await collectMachineStatus()).upkeep));
 }
 
-test("the last defragmentation is also printed under its earlier name, budget", async () => {
+test("the last defragmentation is printed", async () => {
   const last = { at: 7, said: "defragmented m2" };
   expect(await printed({ ...state, defragmentation: last })).toEqual({
     ...state,
     defragmentation: last,
-    budget: last,
   });
 });
 
@@ -74,7 +73,6 @@ test("the later of a defragmentation and a cleared NOSPACE is printed", async ()
     expect(await printed({ ...state, defragmentation: one }, { defragmentation: other })).toEqual({
       ...state,
       defragmentation: late,
-      budget: late,
     });
   }
 });

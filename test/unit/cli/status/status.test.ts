@@ -117,20 +117,6 @@ describe("status", () => {
       "m1, 0 min ago: m2 defragmented",
     ]);
   });
-  test("the last defragmentation has both of its names, whichever the agent knows", () => {
-    const last = { at: 7, said: "defragmented m2" };
-    const none = { at: 9, problems: {} };
-    const printed = (fields: object): unknown => {
-      const stdout = JSON.stringify({ health: "healthy", upkeep: { ...none, ...fields } });
-      return JSON.parse(
-        JSON.stringify(buildMemberStatusRow(member, { ...outcome, stdout }).upkeep),
-      );
-    };
-    const both = { ...none, defragmentation: last, budget: last };
-    assert.deepEqual(printed({ budget: last }), both);
-    assert.deepEqual(printed({ defragmentation: last }), both);
-    assert.deepEqual(printed({}), none);
-  });
   test("a machine that cannot be reached has a row, and never a healthy one", () => {
     for (const bad of [
       {
