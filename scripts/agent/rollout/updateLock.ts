@@ -6,16 +6,15 @@
 
 import type { MemberConfig } from "../../../components/contract/stored/memberConfig.ts";
 import { allMemberNames } from "../../../components/contract/names/storage.ts";
+import {
+  updateLockKey,
+  updateLockTtlSeconds,
+} from "../../../components/contract/names/updateLock.ts";
 import { withEtcdClient } from "../adapters/etcd/client.ts";
 import { describeError } from "../adapters/os/log.ts";
 import { EtcdLock } from "../adapters/etcd/lock.ts";
 
 type LocalMember = Pick<MemberConfig, "address" | "member">;
-
-const updateLockKey = "etcd-cluster/turn";
-
-/** Seconds until the lock expires without a renewal: longer than a machine takes to shut down. */
-const updateLockTtlSeconds = 45;
 
 const etcdCallTimeoutMs = 3000;
 

@@ -15,6 +15,11 @@ import {
 } from "../../../components/contract/names/machinePaths.ts";
 import { tcpPorts } from "../../../components/contract/names/ports.ts";
 import {
+  buildLockOwnerKey,
+  updateLockKey,
+  updateLockTtlSeconds,
+} from "../../../components/contract/names/updateLock.ts";
+import {
   packCommandIntoVariables,
   parseEtcdctlArguments,
   type EtcdctlInvocation,
@@ -105,7 +110,12 @@ export function buildDefragCommand(
   const isForAll = flags.some((flag) => /^--cluster(=(true|t|1))?$/i.test(flag));
   const others = flags.filter((flag) => !/^--(endpoints|cluster)(=|$)/.test(flag));
   const endpoints = isForAll ? Object.keys(members) : named;
-  const plan = JSON.stringify({ endpoints, members, host, readsPassword: readsInput });
+  const turn = {
+    key: updateLockKey,
+    ownerKey: buildLockOwnerKey(updateLockKey),
+    ttlSeconds: updateLockTtlSeconds,
+  };
+  const plan = JSON.stringify({ endpoints, members, host, turn, readsPassword: readsInput });
   return ["python3", "-c", readRemoteProgram("defragment.py"), plan, ...etcdctl, ...others];
 }
 
@@ -190,7 +200,8 @@ async function runEtcdctlOnMember(
       : buildTracedCommand([...etcdctl, ...defaults], call, trace);
   const variables = packCommandIntoVariables(words, collectTlsFiles(call, stack));
   const mode = call.readsInput ? "input" : "control";
-  const command = ["python3", "-c", readRemoteProgram("run-etcdctl.py"), mode];
+  const runner = readRemoteProgram("run-etcdctl.py");
+  const command = ["python3", "-c", runner, mode, `${heartbeatTimeoutSeconds}`];
   const [input, cancel, messages] = [new PassThrough(), new AbortController(), [] as string[]];
   const send = (line: string): void => void input.write(`${line}\n`);
   const close = (code: number): void => {

@@ -3,7 +3,9 @@
 # Arguments: a JSON object (see `buildDefragCommand`), then etcdctl with its flags.
 import base64, getpass, json, os, select, signal, socket, subprocess, sys, threading, time, urllib.parse, uuid
 plan, etcdctl = json.loads(sys.argv[1]), sys.argv[2:]
-TURN_KEY = "etcd-cluster/turn"
+TURN_KEY = plan["turn"]["key"]
+TURN_OWNER_KEY = plan["turn"]["ownerKey"]
+TURN_TTL_SECONDS = plan["turn"]["ttlSeconds"]
 TURN_WAIT_SECONDS = 900
 if plan["readsPassword"]:
     typed = getpass.getpass() if sys.stdin.isatty() else sys.stdin.readline().rstrip("\r\n")
@@ -41,12 +43,12 @@ def try_claim(members, name, revision):
     """Returns the turn's lease, False if another job was faster, or None if etcd takes no writes."""
     status = (ask_etcd(members, "endpoint", "status") or [{"Status": {}}])[0]["Status"]
     # A leader renews no lease while it defragments, so the lease alone has to outlast that.
-    lease = ask_etcd(members, "lease", "grant", str(45 + 30 * status.get("dbSizeInUse", 0) // 2**30))
+    lease = ask_etcd(members, "lease", "grant", str(TURN_TTL_SECONDS + 30 * status.get("dbSizeInUse", 0) // 2**30))
     if lease is None:
         return None
     lease = "%x" % lease["ID"]
     # Without the owner's key, the member's next update would take the turn for its own.
-    puts = "put --lease={0} {1} {2}\nput --lease={0} {1}/owner {3}\n".format(lease, TURN_KEY, name, uuid.uuid4())
+    puts = "put --lease={0} {1} {2}\nput --lease={0} {3} {4}\n".format(lease, TURN_KEY, name, TURN_OWNER_KEY, uuid.uuid4())
     answer = ask_etcd(members, "txn", stdin='mod("%s") = "%d"\n\n%s\n\n' % (TURN_KEY, revision, puts))
     if answer is not None and answer.get("succeeded"):
         return lease

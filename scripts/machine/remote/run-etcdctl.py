@@ -3,14 +3,15 @@
 # `control` mode, each input line is a signal for etcdctl (`-2`), a heartbeat (empty), or is passed
 # on to descriptor 9, for the programs that run under this one.
 # sudo logs its arguments, so the command comes in variables (see `packCommandIntoVariables`).
-# Arguments: the mode, then words to append to the command.
+# Arguments: the mode, the seconds without a heartbeat after which the connection counts as ended,
+# then words to append to the command.
 import base64, json, os, select, signal, sys
-HEARTBEAT_TIMEOUT_SECONDS = 40
 packed = "".join([os.environ.pop("LC_ETCD_COMMAND_%d" % at, "") for at in range(len(os.environ))])
 if not packed:
     sys.exit("etcdctl was not run, because LC_ETCD_COMMAND_0 has not arrived: this machine's sshd (AcceptEnv) and sudo (env_check) must pass on LC_*, as Debian's do. Restore that, or use `etcd-cluster connect`")
 command = json.loads(base64.urlsafe_b64decode(packed + "=="))
-mode, words = sys.argv[1], command["words"] + sys.argv[2:]
+mode, heartbeat_timeout_seconds = sys.argv[1], float(sys.argv[2])
+words = command["words"] + sys.argv[3:]
 
 
 def forward_control_lines():
@@ -20,7 +21,7 @@ def forward_control_lines():
         *lines, rest = (rest + data).split(b"\n")
         for line in lines:
             if line == b"":
-                timeout = HEARTBEAT_TIMEOUT_SECONDS
+                timeout = heartbeat_timeout_seconds
             elif line.startswith(b"-"):
                 os.kill(pid, -int(line))
             else:

@@ -6,6 +6,7 @@
 
 import { randomUUID } from "node:crypto";
 
+import { buildLockOwnerKey } from "../../../../components/contract/names/updateLock.ts";
 import type { EtcdEndpoint } from "./client.ts";
 
 const renewIntervalMs = 10_000;
@@ -29,7 +30,7 @@ export class EtcdLock {
 
   constructor(options: EtcdLockOptions) {
     this.#options = options;
-    this.#ownerKey = `${options.key}/owner`;
+    this.#ownerKey = buildLockOwnerKey(options.key);
   }
 
   /** Takes or renews the lock. If another job holds it, returns the key's value instead. */
