@@ -1,4 +1,4 @@
-/** Runs `make accept` in the lab, to its end and interrupted. */
+/** Runs `etcd-cluster accept` in the lab, to its end and interrupted. */
 
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
@@ -14,8 +14,8 @@ import { labEnvironment, make, repository } from "../lab/support.ts";
 import { everythingInAccount } from "./account.ts";
 
 /**
- * `make accept` in the lab, in AWS's bad weather: whole runs pass, and one that is killed somewhere
- * leaves nothing. `ACCEPT_RUNS` and `ACCEPT_KILLS` say how many of each.
+ * `etcd-cluster accept` in the lab, in AWS's bad weather: whole runs pass, and one that is killed
+ * somewhere leaves nothing. `ACCEPT_RUNS` and `ACCEPT_KILLS` say how many of each.
  */
 const runs = Number(process.env["ACCEPT_RUNS"] || 1);
 const kills = Number(process.env["ACCEPT_KILLS"] || 5);
@@ -48,7 +48,7 @@ after(async () => {
 
 /** A run as a person's shell begins it. */
 function begin(...args: readonly string[]) {
-  const child = spawn("make", ["accept", `ARGS=${args.join(" ")}`], {
+  const child = spawn("etcd-cluster", ["accept", ...args], {
     cwd: repository,
     env: { ...process.env, ...environment },
     stdio: ["ignore", "pipe", "inherit"],

@@ -1,6 +1,5 @@
 /** Runs random faults and changes on one cluster under load. */
 
-import assert from "node:assert/strict";
 import { randomInt } from "node:crypto";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -16,7 +15,7 @@ import { deleteAbandoned } from "../faults/harness/volumes.ts";
 import { ownRevision } from "../faults/scenarios/recovery.ts";
 import { now } from "../faults/writer/clock.ts";
 import { Kept } from "../lab/kept.ts";
-import { make } from "../lab/support.ts";
+import { must } from "../lab/support.ts";
 import { RollStack } from "../rolls/harness/stack.ts";
 import {
   change,
@@ -74,8 +73,10 @@ async function changeSetting(stack: RollStack, how: string | undefined): Promise
   stack.set({ [key]: value });
   await waitFor(`\`pulumi up\` with ${key} ${value ?? ""}`, 900, async () => {
     // Without deletion protection, `pulumi up` adopts nothing while an abandoned volume exists.
-    const adopted = await make("adopt", { STACK: faultsStack.name, ARGS: "--apply" }, 120);
-    assert.equal(adopted.code, 0, adopted.stdout + adopted.stderr);
+    await must("etcd-cluster", ["state", "adopt-volumes", "--confirm", stack.cluster.name], {
+      env: stack.cluster.environment,
+      timeoutSeconds: 120,
+    });
     await stack.apply().catch((error: unknown) => {
       const why = /Diagnostics:.{0,1500}/s.exec(String(error))?.[0] ?? String(error);
       say(`pulumi up has failed, and is run again: ${why}`);

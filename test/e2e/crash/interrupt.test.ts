@@ -17,6 +17,7 @@ import {
   make,
   must,
   pointSdkAt,
+  repairState,
   repository,
   run,
   stateLines,
@@ -26,8 +27,8 @@ import {
 /**
  * `pulumi up` is killed with SIGKILL again and again, each time when the engine has announced one
  * more create and its provider has been asked for it: every so many creates on the way through the
- * event log, and at the first remote commands. After each kill the operator's script releases the
- * dead lock and deals with the orphans; the next `up` goes on. What stands at the end must be one
+ * event log, and at the first remote commands. After each kill `state repair` releases the dead
+ * lock and deals with the orphans; the next `up` goes on. What stands at the end must be one
  * cluster with nothing twice. Only finished creates count, so that every run gets further.
  */
 const createsBetweenKills = 10;
@@ -133,6 +134,12 @@ async function upKilledWhen(
 
 let environment: Record<string, string> = {};
 
+const repair = (...flags: string[]) =>
+  repairState("etcd-dev", { env: environment, timeoutSeconds: 120 }, ...flags);
+
+const etcdctl = (...args: string[]) =>
+  must("etcd-cluster", ["etcdctl", "--", ...args], { env: environment });
+
 before(async () => {
   await make("down");
   await make("up", {}, 1800);
@@ -165,13 +172,8 @@ test("up killed inside creates all along its event log converges to one cluster 
     }
     kills.push(ending.killedIn);
     if (ending.killedIn.startsWith("command:")) inCommands += 1;
-    const recovered = await must("node", ["scripts/operator/recover-state.ts", "--apply"], {
-      env: environment,
-      timeoutSeconds: 120,
-    });
-    t.diagnostic(
-      `killed in ${ending.killedIn}: ${recovered.stdout.trim().split("\n").at(-1) ?? ""}`,
-    );
+    const recovered = await repair();
+    t.diagnostic(`killed in ${ending.killedIn}: ${recovered.trim().split("\n").at(-1) ?? ""}`);
     assert.ok(kills.length < 40, "no end in sight");
   }
   assert.ok(kills.length >= 12, `only ${kills.length} kills: ${kills.join(" ")}`);
@@ -181,7 +183,7 @@ test("up killed inside creates all along its event log converges to one cluster 
     timeoutSeconds: 120,
   });
   assert.equal(preview.code, 0, preview.stdout);
-  const members = await status();
+  const members = await status(environment);
   assert.deepEqual(
     members.map(({ name, health }) => [name, health]),
     [
@@ -193,9 +195,8 @@ test("up killed inside creates all along its event log converges to one cluster 
 });
 
 test("replacements of members' volumes that a run has begun are taken back, and the data is there", async (t) => {
-  const volumes = async () => (await status()).map(({ name, volumeId }) => `${name} ${volumeId}`);
-  const etcdctl = (...args: string[]) =>
-    must("node", ["scripts/operator/etcdctl.ts", "--", ...args], { env: environment });
+  const volumes = async () =>
+    (await status(environment)).map(({ name, volumeId }) => `${name} ${volumeId}`);
   await etcdctl("put", "before", "the run");
   const before = await volumes();
   const urns = (await stateLines(environment))
@@ -213,17 +214,11 @@ test("replacements of members' volumes that a run has begun are taken back, and 
     ...urns.flatMap((urn) => ["--replace", urn]),
   );
   assert.deepEqual(ending, { killedIn: "aws:ebs/volume:Volume" });
-  const recovered = await must(
-    "node",
-    ["scripts/operator/recover-state.ts", "--apply", "--take-back"],
-    { env: environment, timeoutSeconds: 120 },
-  );
-  t.diagnostic(recovered.stdout);
+  const recovered = await repair("--take-back");
+  t.diagnostic(recovered);
   // If EC2 had the third request before the kill, the repair names that volume, and the operator
   // deletes it.
-  const VolumeId = /vol-\w+(?= is not in use; check it, then delete it)/.exec(
-    recovered.stdout,
-  )?.[0];
+  const VolumeId = /vol-\w+(?= is not in use; check it, then delete it)/.exec(recovered)?.[0];
   if (VolumeId !== undefined) await new EC2().deleteVolume({ VolumeId });
   await must("pulumi", ["up", "--yes"], { env: environment, timeoutSeconds: 300 });
   assert.deepEqual(await volumes(), before);
@@ -232,16 +227,13 @@ test("replacements of members' volumes that a run has begun are taken back, and 
 });
 
 test("there is one of everything: what AWS holds is what the state names", async () => {
-  const orphans = await must("node", ["scripts/operator/recover-state.ts"], {
+  const orphans = await run("etcd-cluster", ["state", "repair"], {
     env: environment,
     timeoutSeconds: 120,
   });
+  assert.equal(orphans.code, 4, orphans.stdout + orphans.stderr);
   assert.match(orphans.stdout, /no orphans/i);
-  const record = await run("make", [
-    "-s",
-    "etcdctl",
-    "ARGS=endpoint status --cluster --write-out=json",
-  ]);
+  const record = await etcdctl("endpoint", "status", "--cluster", "--write-out=json");
   const endpoints = JSON.parse(record.stdout) as { Status: { header: { cluster_id: number } } }[];
   assert.equal(endpoints.length, 3);
   // Ids are 64-bit numbers: compared as text, because a double cannot tell neighbours apart.

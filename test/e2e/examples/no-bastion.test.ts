@@ -1,6 +1,6 @@
 /**
- * Tests `bastion.create: false`: Pulumi and the operator's scripts reach a member from this host,
- * with this host's Python and OpenSSH.
+ * Tests `bastion.create: false`: Pulumi and `etcd-cluster` reach a member from this host, with
+ * this host's Python and OpenSSH.
  */
 
 import assert from "node:assert/strict";

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { S3 } from "@aws-sdk/client-s3";
 import { labAccountId } from "../../../lab/paths.ts";
 import { until, waitFor } from "../../support/poll.ts";
-import { control, must, repository, run, type Outcome } from "../lab/support.ts";
+import { control, must, run } from "../lab/support.ts";
 import { account } from "./harness/account.ts";
 import { example } from "./harness/example.ts";
 import { copyOut, exampleFolder } from "./harness/project.ts";
@@ -20,19 +20,11 @@ const s3 = (): S3 => new S3({ region: secondRegion, followRegionRedirects: true 
 /** Keys that the first cluster has when the backup is taken. */
 const count = 12;
 
-async function operator(
-  stack: ExampleStack,
-  script: string,
-  ...args: readonly string[]
-): Promise<string> {
-  const { stdout } = await must("node", scriptAndArgs(script, args), place(stack));
+/** Runs `etcd-cluster`, which must succeed, and returns its stdout. */
+async function runCli(stack: ExampleStack, ...args: readonly string[]): Promise<string> {
+  const { stdout } = await must("etcd-cluster", args, place(stack));
   return stdout.trim();
 }
-
-const scriptAndArgs = (script: string, args: readonly string[]): string[] => [
-  join(repository, "scripts", "operator", `${script}.ts`),
-  ...args,
-];
 
 const place = ({ folder, environment }: ExampleStack) => ({
   cwd: folder,
@@ -109,7 +101,7 @@ example("restore-into-new-cluster", async (first) => {
   await first.set("secondRegion", secondRegion);
   await first.up();
   // S3 copies only what is stored from now on.
-  await operator(first, "backup");
+  await runCli(first, "backup", "create");
   await first.etcdctl("put", "/orders/late", "after the backup");
   const expected = await all(first);
   assert.equal(expected.split("\n").length, 2 * (count + 1));
@@ -139,27 +131,25 @@ example("restore-into-new-cluster", async (first) => {
     const bucket = (await second.outputs())["backupBucket"] as string;
     const born = await recordOf(bucket);
     assert.notEqual(born.clusterUid, before.clusterUid);
-    const request = ["--from", copy, "--uid", before.clusterUid];
+    const request = ["backup", "import", "--from", copy];
+    const confirmed = ["--confirm", "orders-new"];
 
     // While it serves, nothing is put.
-    const refused: Outcome = await run(
-      "node",
-      scriptAndArgs("import-backup", [...request, "--confirm", "orders-new"]),
-      place(second),
-    );
+    const refused = await run("etcd-cluster", [...request, ...confirmed], place(second));
     assert.equal(refused.code, 1);
     assert.match(refused.stderr, /0 of 3 members are fenced/);
     assert.deepEqual(await objects(bucket, "backups/imported/"), []);
 
-    await operator(second, "fence", "--members", "m2,m3", "--confirm", "orders-new");
-    const dryRun = await operator(second, "import-backup", "--from", copy);
-    assert.ok(dryRun.endsWith(`--uid ${before.clusterUid} --confirm orders-new`), dryRun);
-    const put = await operator(second, "import-backup", ...request, "--confirm", "orders-new");
+    await runCli(second, "fence", "m2", "m3", ...confirmed);
+    const dryRun = await run("etcd-cluster", request, place(second));
+    assert.equal(dryRun.code, 4, dryRun.stderr);
+    assert.match(dryRun.stderr, /to import it: --confirm orders-new$/m);
+    const put = await runCli(second, ...request, ...confirmed);
+    assert.notDeepEqual(await objects(bucket, `backups/imported/${before.clusterUid}/`), []);
     const key = put.split("\n").at(-1) ?? "";
-    const restore = ["--fenced", "m2,m3", "--copy", key];
-    await operator(second, "restore", ...restore, "--confirm", "orders-new");
-    await operator(second, "fence", "--members", "m2,m3", "--release");
-    await operator(second, "verify", "--timeout-seconds", "300");
+    // The restore gives m2 and m3 new machines, because the cluster has no quorum without them.
+    await runCli(second, "restore", "--copy", key, ...confirmed);
+    await runCli(second, "verify", "--timeout-seconds", "300");
 
     assert.equal(await all(second), expected);
     const now = await recordOf(bucket);

@@ -5,6 +5,7 @@ import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { execa, type Options } from "execa";
 import { labApiEndpoint } from "../../../lab/paths.ts";
+import { exitCodes } from "../../../scripts/cli/terminal/output.ts";
 import { scaleDeadline } from "../../support/deadline.ts";
 
 /** The checkout under test. */
@@ -119,7 +120,7 @@ export async function stateLines(environment: Record<string, string>): Promise<s
     .sort();
 }
 
-/** One row of `make status JSON=1`. */
+/** A member in `etcd-cluster status --json`, and where the lab keeps its machine and volume. */
 export interface MemberStatus {
   readonly name: string;
   readonly zone: string;
@@ -134,11 +135,44 @@ export interface MemberStatus {
   readonly lab: { readonly pid: number; readonly rootFolder: string; readonly diskFile: string };
 }
 
-/** `make status JSON=1`. */
-export async function status(): Promise<MemberStatus[]> {
-  const outcome = await make("status", { JSON: "1" }, 120);
-  const parsed = JSON.parse(outcome.stdout) as { members: MemberStatus[] };
-  return parsed.members;
+/** The pids and paths on this host of the lab's machines and volumes, by their ids. */
+interface ObservedWorld {
+  readonly machines: Partial<Record<string, { leaderPid?: number; rootFolder?: string }>>;
+  readonly disks: Partial<Record<string, { file: string }>>;
+}
+
+/** The members of `etcd-cluster status --json`, whether or not they are healthy. */
+export async function status(environment: Record<string, string>): Promise<MemberStatus[]> {
+  const { code, stdout, stderr } = await run("etcd-cluster", ["status", "--json"], {
+    env: environment,
+    timeoutSeconds: 120,
+  });
+  if (code !== exitCodes.ok && code !== exitCodes.unhealthy) {
+    throw new Error(`etcd-cluster status ended with ${code}\n${stderr}`);
+  }
+  const { members } = JSON.parse(stdout) as { members: Omit<MemberStatus, "lab">[] };
+  const { observed } = (await control("GET", "world")) as { observed: ObservedWorld };
+  return members.map((member) => {
+    const machine = observed.machines[member.instanceId];
+    const lab = {
+      pid: machine?.leaderPid,
+      rootFolder: machine?.rootFolder,
+      diskFile: observed.disks[member.volumeId]?.file,
+    };
+    // A member without a machine lacks some of these, as it lacks most of its other fields.
+    return { ...member, lab: lab as MemberStatus["lab"] };
+  });
+}
+
+/** `etcd-cluster state repair`, which must succeed. Returns its stdout. */
+export async function repairState(
+  cluster: string,
+  place: Parameters<typeof run>[2],
+  ...flags: readonly string[]
+): Promise<string> {
+  // A kill can leave the state unreadable, and then only --cluster says which name confirms.
+  const words = ["state", "repair", ...flags, "--cluster", cluster, "--confirm", cluster];
+  return (await must("etcd-cluster", words, place)).stdout;
 }
 
 /** The named member of a status; an error that lists what is there when it is not. */

@@ -8,6 +8,7 @@ import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { execa } from "execa";
+import { agentBinaryPath } from "../../../components/contract/names/machinePaths.ts";
 import { setZonePartitioned } from "../../../lab/cli/fault/actions.ts";
 import { scaleDeadline } from "../../support/deadline.ts";
 import { waitFor } from "../../support/poll.ts";
@@ -52,12 +53,10 @@ test("a cluster that serves is not restored without a source, nor without its na
   const unconfirmed = await run("etcd-cluster", ["restore", "--copy", key], place());
   assert.match(unconfirmed.stdout, /^lost: every write after 20/m);
   assert.equal(unconfirmed.code, 4);
-  const old = await run(
-    "node",
-    ["scripts/operator/restore.ts", "--copy", key, ...confirmed],
-    place(),
-  );
-  assert.match(old.stderr, /the cluster has a quorum, and nothing is restored while it serves/);
+  // The agent has its own check, for a quorum that returns while a restore is under way.
+  const onMachine = ["sudo", "-n", agentBinaryPath, "restore", "--copy", key, ...confirmed];
+  const direct = await run("etcd-cluster", ["ssh", "m1", "--", ...onMachine], place());
+  assert.match(direct.stderr, /the cluster has a quorum, and nothing is restored while it serves/);
   assert.equal(await generation(), began);
 });
 

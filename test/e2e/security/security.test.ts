@@ -225,7 +225,7 @@ test("a change of what members are to be, and a machine that another one takes t
   const { followers } = await lab.roles();
   const [follower] = followers;
   assert.ok(follower);
-  await must("node", ["scripts/operator/replace.ts", "--member", follower.name], {
+  await must("etcd-cluster", ["replace", follower.name, "--confirm", lab.name], {
     env: lab.environment,
     timeoutSeconds: 400,
   });

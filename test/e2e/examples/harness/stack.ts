@@ -1,9 +1,8 @@
 /** Runs Pulumi on an example. */
 
 import assert from "node:assert/strict";
-import { join } from "node:path";
 import { findBuiltEtcdFolder, defaultLabEtcdVersion } from "../../../../lab/toolchain/artifacts.ts";
-import { must, repository, run, type Outcome } from "../../lab/support.ts";
+import { must, run, type Outcome } from "../../lab/support.ts";
 
 const quiet = ["--yes", "--skip-preview", "--non-interactive", "--color", "never"] as const;
 
@@ -71,12 +70,9 @@ export class ExampleStack {
     return JSON.parse(stdout) as Record<string, unknown>;
   }
 
-  /**
-   * etcdctl on a member, by the operator's script, which finds a stack's only cluster in its state.
-   */
+  /** etcdctl on a member, by `etcd-cluster`, which finds a stack's only cluster in its state. */
   async etcdctl(...args: readonly string[]): Promise<string> {
-    const script = join(repository, "scripts", "operator", "etcdctl.ts");
-    const outcome = await must("node", [script, "--", ...args], this.#place);
+    const outcome = await must("etcd-cluster", ["etcdctl", "--", ...args], this.#place);
     return outcome.stdout;
   }
 

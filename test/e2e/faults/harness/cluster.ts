@@ -20,7 +20,7 @@ import {
 } from "../../../../lab/cli/fault/members.ts";
 import { takeLabInventory } from "../../../../lab/machines/inventory.ts";
 import { getMachineNamespace } from "../../../../lab/machines/machines.ts";
-import { labEnvironment, make, must, repository, uninterrupted } from "../../lab/support.ts";
+import { labEnvironment, make, must, repository, run, uninterrupted } from "../../lab/support.ts";
 import { BucketView } from "./bucket.ts";
 import { HistoryJudge } from "./historyJudge.ts";
 import type { ClientTls } from "../writer/endpoint.ts";
@@ -252,15 +252,15 @@ export class Cluster {
     return (await must("etcd-cluster", args, options)).stdout;
   }
 
-  /** `make verify`, as a person runs it. */
+  /** `etcd-cluster verify`, which must pass. */
   async verify(): Promise<void> {
-    const outcome = await make("verify", { STACK: this.#stack.name }, 120);
-    assert.equal(outcome.code, 0, outcome.stdout + outcome.stderr);
+    await must("etcd-cluster", ["verify"], { env: this.environment, timeoutSeconds: 120 });
   }
 
-  /** `make status`, for the message of a failure. */
+  /** All that `etcd-cluster status --verbose` prints, whether or not the cluster is healthy. */
   async statusText(): Promise<string> {
-    const outcome = await make("status", { STACK: this.#stack.name }, 120);
+    const options = { env: this.environment, timeoutSeconds: 120 };
+    const outcome = await run("etcd-cluster", ["status", "--verbose"], options);
     return outcome.stdout + outcome.stderr;
   }
 }

@@ -170,7 +170,7 @@ function formation(
     const old = await faults.lab();
     // Volumes that members have made in earlier lines would outlive the stack, and a new cluster of
     // this name would be refused.
-    await must("node", ["scripts/operator/adopt-volumes.ts", "--apply"], {
+    await must("etcd-cluster", ["state", "adopt-volumes", "--confirm", old.name], {
       env: old.environment,
       timeoutSeconds: 180,
     });

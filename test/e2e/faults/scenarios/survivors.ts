@@ -45,7 +45,8 @@ async function named({ cluster, note }: Stage, name: string): Promise<void> {
   );
   note(`${name} waits`, `${output.wait ?? ""}: ${output.reason ?? ""}`);
   const shown = await cluster.statusText();
-  assert.match(shown, /waits for|roll call|quorum/, shown);
+  // Only a member's line counts, because the status always has a line about the quorum.
+  assert.match(shown, /^m\d\b.*(waits for|roll call|quorum)/m, shown);
 }
 
 /** The next generation serves, and the survivor's etcd did not crash-loop on the way. */

@@ -6,8 +6,8 @@ import { defaultEtcdVersion } from "../../../../components/contract/limits/etcdV
 import { findEtcdPid } from "../../../../lab/cli/fault/actions.ts";
 import { locateMembers, readStackMembers } from "../../../../lab/cli/fault/members.ts";
 import { waitFor } from "../../../support/poll.ts";
-import { control, inside, make, memberNamed, run, status } from "../support.ts";
-import { environment, etcdctl, members, pki, readMembers, statusAfter } from "./shared.ts";
+import { control, inside, memberNamed, run, status } from "../support.ts";
+import { environment, etcdctl, members, pki, readMembers, runCli, statusAfter } from "./shared.ts";
 
 /** Adds these tests, in their order. */
 export function healingTests(): void {
@@ -25,8 +25,8 @@ export function healingTests(): void {
     assert.match(pid, /^[1-9]\d*$/);
     await inside(follower.lab.pid, ["kill", "-STOP", pid]);
     try {
-      const hung = await make("verify", {}, 120);
-      assert.notEqual(hung.code, 0, hung.stdout);
+      const hung = await runCli(["verify"]);
+      assert.equal(hung.code, 3, hung.stdout);
       assert.match(
         hung.stdout + hung.stderr,
         new RegExp(`${follower.name}\\b.*(deadline|timed? ?out|not answer|no answer|within)`, "i"),
@@ -35,7 +35,7 @@ export function healingTests(): void {
       await inside(follower.lab.pid, ["kill", "-CONT", pid]);
     }
     await waitFor("verify to pass again", 60, async () =>
-      (await make("verify", {}, 120)).code === 0 ? true : undefined,
+      (await runCli(["verify"])).code === 0 ? true : undefined,
     );
   });
 
@@ -102,7 +102,7 @@ export function healingTests(): void {
   });
 
   test("a member whose data is gone comes back as a learner and gets its vote, with the data of the others", async (t) => {
-    const lost = memberNamed(await status(), "m3");
+    const lost = memberNamed(await status(environment), "m3");
     await etcdctl("put", "lab/before-the-disk-loss", "kept");
     await inside(lost.lab.pid, [
       "sh",
@@ -120,7 +120,7 @@ export function healingTests(): void {
     });
     t.diagnostic(`machine and data lost -> member votes again: ${seconds.toFixed(1)} s`);
     assert.notEqual(back.memberId, lost.memberId, "an identity whose data is gone must not return");
-    const verified = await make("verify", {}, 120);
+    const verified = await runCli(["verify"]);
     assert.equal(verified.code, 0, verified.stdout + verified.stderr);
     assert.equal(
       (await etcdctl("get", "--print-value-only", "lab/before-the-disk-loss")).stdout.trim(),
@@ -129,7 +129,7 @@ export function healingTests(): void {
   });
 
   test("all machines lost at once: the cluster comes back by itself, with its data and its identities", async (t) => {
-    const old = await status();
+    const old = await status(environment);
     await etcdctl("put", "lab/before-the-blackout", "kept");
     await Promise.all(old.map(({ instanceId }) => control("POST", `machines/${instanceId}/kill`)));
     const { seconds } = await waitFor(

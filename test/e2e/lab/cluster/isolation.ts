@@ -9,7 +9,7 @@ import {
   cloudInitSettingsPath,
 } from "../../../../components/contract/stored/cloudInit.ts";
 import { control, inside, memberNamed, must, run, type MemberStatus } from "../support.ts";
-import { environment, type LabMachine, members } from "./shared.ts";
+import { environment, type LabMachine, members, runCli } from "./shared.ts";
 
 /** Adds these tests, in their order. */
 export function isolationTests(): void {
@@ -46,9 +46,7 @@ export function isolationTests(): void {
   });
 
   test("SSH reaches a member through the bastion only", async () => {
-    const viaBastion = await run("make", ["-s", "ssh", "MEMBER=m1", "ARGS=hostname"], {
-      timeoutSeconds: 60,
-    });
+    const viaBastion = await runCli(["ssh", "m1", "--", "hostname"], 60);
     assert.equal(viaBastion.code, 0, viaBastion.stderr);
     const target = memberNamed(members, "m1").address;
     const fromHost = await run("bash", ["-c", 'exec 3<>"/dev/tcp/$1/22"', "bash", target], {

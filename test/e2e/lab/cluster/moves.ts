@@ -1,4 +1,4 @@
-/** Tests `make import` and `make export`. */
+/** Tests `etcd-cluster migrate in` and `migrate out`. */
 
 import assert from "node:assert/strict";
 import { rmSync } from "node:fs";
@@ -7,8 +7,7 @@ import { test } from "node:test";
 import { labStateFolder } from "../../../../lab/paths.ts";
 import { EtcdProcesses } from "../../../support/etcd/etcdProcesses.ts";
 import { ensureDefaultEtcd } from "../../../support/etcd/etcdPrograms.ts";
-import { make } from "../support.ts";
-import { etcdctl } from "./shared.ts";
+import { etcdctl, runCli } from "./shared.ts";
 
 /** Adds this test. A move out raises etcd's CORRUPT alarm, and with it the alarm `corrupt`. */
 export function movesTests(): void {
@@ -24,15 +23,15 @@ export function movesTests(): void {
         assert.equal((await etcdctl("del", key)).stdout.trim(), "1");
       }
       // Raising the revisions would begin another generation; the Kubernetes example tests that.
-      const ARGS = "--switch --revisions-go-back";
-      const moved = await make("import", { FROM: other.clientUrl, ARGS }, 120);
+      const words = [other.clientUrl, "--switch", "--revisions-go-back"];
+      const moved = await runCli(["migrate", "in", ...words]);
       assert.equal(moved.code, 0, moved.stderr);
       assert.equal((await etcdctl("get", "lab/moved", "--print-value-only")).stdout.trim(), "in");
 
       await etcdctl("put", "lab/moved", "out");
       await etcd.etcdctl(other, "alarm", "disarm");
       await etcd.etcdctl(other, "del", "lab/moved");
-      const back = await make("export", { TO: other.clientUrl, ARGS }, 120);
+      const back = await runCli(["migrate", "out", ...words, "--confirm", "etcd-dev"]);
       assert.equal(back.code, 0, back.stderr);
       assert.equal(await etcd.etcdctl(other, "get", "lab/moved", "--print-value-only"), "out");
       assert.match((await etcdctl("put", "lab/moved", "late")).stderr, /corrupt cluster/);

@@ -58,14 +58,19 @@ export async function paste(blocks: readonly string[], timeoutSeconds: number): 
   return outcome;
 }
 
-/** etcdctl through the bastion, as `make etcdctl` offers it. */
+/** `etcd-cluster` in the shell of `make env`. */
+export function runCli(words: readonly string[], timeoutSeconds = 120): Promise<Outcome> {
+  return run("etcd-cluster", words, { env: environment, timeoutSeconds });
+}
+
+/** etcdctl on a member, through the bastion. */
 export function etcdctl(...args: string[]) {
-  return run("make", ["-s", "etcdctl", `ARGS=${args.join(" ")}`], { timeoutSeconds: 60 });
+  return runCli(["etcdctl", "--", ...args], 60);
 }
 
 /**
- * `make status`, once the agents run on other machines than these. It takes seconds of processor
- * time, which the boots need.
+ * `etcd-cluster status`, once the agents run on other machines than these. It takes seconds of
+ * processor time, which the boots need.
  */
 export async function statusAfter(dead: readonly MemberStatus[]): Promise<MemberStatus[]> {
   const machines = (await control("GET", "machines")) as LabMachine[];
@@ -77,12 +82,12 @@ export async function statusAfter(dead: readonly MemberStatus[]): Promise<Member
       /"running"/,
     );
   }
-  return status();
+  return status(environment);
 }
 
 /** Reads the members again, after their machines have changed. */
 export async function readMembers(): Promise<void> {
-  members = await status();
+  members = await status(environment);
 }
 
 /** Reads the lab's environment, once it runs. */

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { isDeepStrictEqual } from "node:util";
 import { Cluster, configFile, writeConfig, type TestStack } from "../../faults/harness/cluster.ts";
-import { must, repository, run, uninterrupted } from "../../lab/support.ts";
+import { must, repairState, repository, run, uninterrupted } from "../../lab/support.ts";
 import { changesOf, type Change } from "./preview.ts";
 import { PulumiUp, type UpEnding } from "./pulumiUp.ts";
 
@@ -136,7 +136,7 @@ export class RollStack {
   /** Hands leadership to a member, as an operator would. */
   async leadBy(name: string): Promise<void> {
     const etcdctl = (...args: string[]) =>
-      must("node", ["scripts/operator/etcdctl.ts", "--", ...args], {
+      must("etcd-cluster", ["etcdctl", "--", ...args], {
         env: this.cluster.environment,
         timeoutSeconds: 60,
       });
@@ -150,11 +150,7 @@ export class RollStack {
   }
 
   /** What an operator does after a `pulumi up` that was killed. */
-  async recover(): Promise<string> {
-    const { stdout } = await must("node", ["scripts/operator/recover-state.ts", "--apply"], {
-      env: this.cluster.environment,
-      timeoutSeconds: 300,
-    });
-    return stdout;
+  recover(): Promise<string> {
+    return repairState(this.cluster.name, { env: this.cluster.environment, timeoutSeconds: 300 });
   }
 }

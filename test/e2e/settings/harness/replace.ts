@@ -1,7 +1,7 @@
 /** Tests that Pulumi's `--replace` cannot destroy a cluster's data. */
 
 import assert from "node:assert/strict";
-import { must, run, stateLines } from "../../lab/support.ts";
+import { repairState, run, stateLines } from "../../lab/support.ts";
 import type { RollStack } from "../../rolls/harness/stack.ts";
 import { traces } from "../../rolls/rolls/trace.ts";
 
@@ -39,7 +39,7 @@ export async function replacementsRefused(stack: RollStack): Promise<void> {
   await refused(begun, "--skip-preview", ...both("--replace"));
   // The next run must not finish what this one began.
   await refused(begun, "--skip-preview");
-  await must("node", ["scripts/operator/recover-state.ts", "--apply", "--take-back"], place);
+  await repairState(stack.cluster.name, place, "--take-back");
   await stack.apply();
   assert.deepEqual({ volumes: await volumes(), members: await traces(stack) }, was);
   assert.deepEqual(await stack.left(), []);
