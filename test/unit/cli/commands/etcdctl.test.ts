@@ -6,12 +6,12 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, test } from "node:test";
 import { execa } from "execa";
+import { parseEtcdctlArguments } from "../../../../scripts/cli/remote/etcdctlArguments.ts";
 import {
   buildDefaultEtcdctlFlags,
   buildDefragCommand,
   buildSnapshotCommand,
-} from "../../../../scripts/cli/commands/etcdctl.ts";
-import { parseEtcdctlArguments } from "../../../../scripts/cli/remote/etcdctlArguments.ts";
+} from "../../../../scripts/cli/remote/etcdctlCommand.ts";
 import { buildLockArguments } from "../../../../scripts/cli/remote/lockedProgram.ts";
 import { splitScriptArguments } from "../../../../scripts/operator/shared/arguments.ts";
 import { needs } from "../../../support/programs.ts";
