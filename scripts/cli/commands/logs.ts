@@ -1,8 +1,7 @@
 /** `logs`: shows a member's systemd journal, with the stored lines that it lacks. */
 
-import { createReadStream, createWriteStream } from "node:fs";
+import { createWriteStream } from "node:fs";
 import { join } from "node:path";
-import { createInterface } from "node:readline";
 import { pipeline } from "node:stream/promises";
 import { setFlagsFromString } from "node:v8";
 import { allMemberNames } from "../../../components/contract/names/storage.ts";
@@ -11,7 +10,13 @@ import { errorMessage } from "../../../components/contract/util/errorMessage.ts"
 import { UsageError } from "../terminal/errors.ts";
 import { resolveMemberOrLeader } from "../status/leader.ts";
 import { queryGroupInstance } from "../status/members.ts";
-import { mergeStoredLines, parseLineTime } from "../terminal/journalMerge.ts";
+import {
+  readJournalLines,
+  skipJournalEntries,
+  surveyJournal,
+  type JournalSurvey,
+} from "../terminal/journalFile.ts";
+import { mergeStoredLines } from "../terminal/journalMerge.ts";
 import {
   formatStoredLogs,
   readStoredLines,
@@ -28,10 +33,14 @@ import {
   processStartedAt,
   resolveTimeAt,
 } from "../terminal/time.ts";
-import { escapeControlCharacters } from "../terminal/untrustedText.ts";
 import { runJournalctl } from "../remote/journal.ts";
 import { sshFailureExitCode, SshSession } from "../remote/sshSession.ts";
-import { hasSshAccess, readStackOutputs, requireMember } from "../stack/outputs.ts";
+import {
+  hasSshAccess,
+  readStackOutputs,
+  requireMember,
+  type ClusterStackOutputs,
+} from "../stack/outputs.ts";
 
 /** Parses short or full unit names into aliases; the default is all but the kernel. */
 export function parseUnitAliases(list = [...logs.systemdUnitsByAlias.keys()].join()): string[] {
@@ -79,35 +88,6 @@ export function buildJournalTimeFlags(
   ];
 }
 
-/** Reads a file of journalctl's output, made safe for a terminal. Creates a missing file. */
-async function* readJournalLines(file: string): AsyncGenerator<string> {
-  const text = createReadStream(file, { flags: "a+", encoding: "utf8" });
-  yield* createInterface({ input: text.map(escapeControlCharacters) });
-}
-
-/** Counts the entries in journalctl's output, and finds the first. */
-async function surveyJournal(file: string): Promise<{ count: number; firstAt: number }> {
-  let [count, firstAt] = [0, Infinity];
-  for await (const line of readJournalLines(file)) {
-    const at = parseLineTime(line);
-    if (at !== undefined && count++ === 0) firstAt = at;
-  }
-  return { count, firstAt };
-}
-
-/** Yields journalctl's output without its first entries, in parts that are worth a write. */
-async function* skipJournalEntries(file: string, count: number): AsyncGenerator<string> {
-  let [seen, part] = [0, ""];
-  for await (const line of readJournalLines(file)) {
-    if (parseLineTime(line) !== undefined) seen += 1;
-    if (count <= 0 || seen > count) part += `${line}\n`;
-    if (part.length < 2 ** 16) continue;
-    yield part;
-    part = "";
-  }
-  yield part;
-}
-
 async function listStoredLogs(
   bucket: string,
   member: string,
@@ -132,6 +112,7 @@ async function completeJournal(
     for (const machine of new Set(objects.map(({ instanceId }) => instanceId))) {
       const own = objects.filter(({ instanceId }) => instanceId === machine);
       const merged = mergeStoredLines(readJournalLines(copy), readStoredLines(own, query));
+      // Two files take turns, because each merge reads the previous one's result.
       copy = copy === `${file}-a` ? `${file}-b` : `${file}-a`;
       await pipeline(merged, createWriteStream(copy));
     }
@@ -169,9 +150,23 @@ async function printStoredLogs(bucket: string, member: string, query: LogQuery):
   return end > 0;
 }
 
-function noteLeftOutLogs(error: unknown): false {
+function noteLeftOutLogs(error: unknown): void {
   printProgress(`stored logs, such as earlier machines', are left out: ${errorMessage(error)}`);
-  return false;
+}
+
+/** Like `printStoredLogs`, but returns false without a bucket, or with one that cannot be read. */
+async function tryPrintStoredLogs(
+  bucket: string | undefined,
+  member: string,
+  query: LogQuery,
+): Promise<boolean> {
+  if (bucket === undefined) return false;
+  try {
+    return await printStoredLogs(bucket, member, query);
+  } catch (error) {
+    noteLeftOutLogs(error);
+    return false;
+  }
 }
 
 /** Throws for a `--since` that only journalctl understands. */
@@ -193,74 +188,144 @@ async function printLogsFromBucket(from: string, member: string, query: LogQuery
   return hasLogs ? exitCodes.ok : exitCodes.failed;
 }
 
+/** Prints the stored logs alone if the journal is out of reach. Returns whether it printed any. */
+async function printLogsWithoutSsh(
+  stack: ClusterStackOutputs,
+  bucket: string | undefined,
+  member: string,
+  query: LogQuery,
+): Promise<boolean> {
+  const typed = member.toLowerCase();
+  // A member that was removed has no machine, but its stored logs stay until they expire.
+  const isRemoved =
+    allMemberNames.includes(typed) && !stack.members.some(({ name }) => name === typed);
+  if (isRemoved && (await tryPrintStoredLogs(bucket, typed, query))) return true;
+  if (hasSshAccess(stack) || typed === "leader") return false;
+  return tryPrintStoredLogs(bucket, requireMember(stack, member).name, query);
+}
+
+/** Runs journalctl, and adds advice if SSH has failed without saying why. Returns the exit code. */
+async function fetchJournal(
+  session: SshSession,
+  name: string,
+  flags: readonly string[],
+  output: "printable" | { readonly file: string },
+): Promise<number> {
+  const code = await runJournalctl(session, name, flags, output);
+  const isExplained = session.hasLoggedIn(name) || session.refusals.findReason(name) !== undefined;
+  if (code === sshFailureExitCode && !isExplained) {
+    printProgress(
+      `SSH does not reach ${name}, whose machine may be booting or gone: see \`etcd-cluster status\``,
+    );
+  }
+  return code;
+}
+
+/** A query for a member of the stack, whose stored logs are in `bucket`. */
+interface MemberLogRequest {
+  readonly stack: ClusterStackOutputs;
+  readonly bucket: string;
+  readonly name: string;
+  readonly query: LogQuery;
+  readonly hasSince: boolean;
+}
+
+async function queryInstanceId({ stack, name }: MemberLogRequest): Promise<string | undefined> {
+  const { instanceId } = await queryGroupInstance(requireMember(stack, name).groupName);
+  return instanceId;
+}
+
+/** Prints the stored logs, and a booting machine's console. Returns whether either exists. */
+async function printLogsInPlaceOfJournal(request: MemberLogRequest): Promise<boolean> {
+  const { bucket, name, query } = request;
+  const hasStored = await tryPrintStoredLogs(bucket, name, query);
+  const instanceId = query.units.includes("boot") ? await queryInstanceId(request) : undefined;
+  const hasConsole = instanceId !== undefined && (await printUnfinishedBoot(instanceId));
+  return hasStored || hasConsole;
+}
+
+/** Prints the stored lines before the journal's, up to the limit. Returns whether any exist. */
+async function printLogsBeforeJournal(
+  request: MemberLogRequest,
+  { entryCount, firstAt }: JournalSurvey,
+): Promise<boolean> {
+  const { bucket, name, query } = request;
+  const machine = (await queryInstanceId(request)) ?? "that runs now";
+  return tryPrintStoredLogs(bucket, name, {
+    ...query,
+    until: Math.min(query.until, firstAt),
+    maxLines: query.maxLines - entryCount,
+    live: { machine, hasLines: entryCount > 0 },
+  });
+}
+
+/** Prints the journal, with the stored lines that precede it and those that it has lost. */
+async function printJournalWithStoredLogs(
+  session: SshSession,
+  flags: readonly string[],
+  request: MemberLogRequest,
+): Promise<number> {
+  const { bucket, name, query, hasSince } = request;
+  const { maxLines } = query;
+  // The journal waits in a file, because its first line and its length decide what precedes it.
+  let file = join(session.folder, "journal");
+  const code = await progressReporter.during(`reading ${name}'s journal`, async () =>
+    fetchJournal(session, name, flags, { file }),
+  );
+  const { entryCount: ownCount, firstAt } = await surveyJournal(file);
+  if (code !== 0 && ownCount === 0) {
+    return (await printLogsInPlaceOfJournal(request)) ? exitCodes.ok : code;
+  }
+
+  let isBucketReadable = true;
+  if (ownCount > 0) {
+    const since = Math.max(query.since, firstAt);
+    try {
+      file = await completeJournal(file, bucket, name, { ...query, since });
+    } catch (error) {
+      noteLeftOutLogs(error);
+      isBucketReadable = false;
+    }
+  }
+
+  const { entryCount } = await surveyJournal(file);
+  if (code === 0 && isBucketReadable && entryCount < maxLines) {
+    const hasOlder = await printLogsBeforeJournal(request, { entryCount, firstAt });
+    // Without entries, the file says only that there are none.
+    if (hasOlder && entryCount === 0) return code;
+  }
+  await streamResult(skipJournalEntries(file, entryCount - maxLines));
+  if (entryCount >= maxLines && hasSince) {
+    printProgress(`these are the last ${maxLines} lines; --lines all includes earlier machines`);
+  }
+  return code;
+}
+
 export async function runLogsCommand(member: string, values: LogsCommandOptions): Promise<number> {
   if (!/^([1-9]\d{0,6}|all)$/.test(values.lines)) {
     throw new UsageError(`--lines ${values.lines} is neither a number nor "all"`);
   }
   const { from, since = "now" } = values;
+  // A `--since` that only journalctl understands cannot be applied to the stored logs.
   const isJournalOnly = from === undefined && resolveTimeAt(since, processStartedAt) === undefined;
   const query = buildLogQuery(isJournalOnly ? { ...values, since: undefined } : values);
-  const period = buildJournalTimeFlags(values);
+  const timeFlags = buildJournalTimeFlags(values);
   if (from !== undefined) return printLogsFromBucket(from, member, query);
-  const { until, units, maxLines } = query;
+
   const stack = await readStackOutputs();
   const bucket = values.follow || isJournalOnly ? undefined : stack.backupBucket;
-  const printStored = async (name: string, changes?: Partial<LogQuery>): Promise<boolean> =>
-    bucket !== undefined &&
-    printStoredLogs(bucket, name, { ...query, ...changes }).catch(noteLeftOutLogs);
-  // A member that was removed has no machine, but its stored logs stay until they expire.
-  const typed = member.toLowerCase();
-  const isRemoved =
-    allMemberNames.includes(typed) && !stack.members.some(({ name }) => name === typed);
-  if (isRemoved && (await printStored(typed))) return exitCodes.ok;
-  const needsSsh = hasSshAccess(stack) || typed === "leader";
-  if (!needsSsh && (await printStored(requireMember(stack, member).name))) return exitCodes.ok;
+  if (await printLogsWithoutSsh(stack, bucket, member, query)) return exitCodes.ok;
 
-  const session = new SshSession(stack, units.includes("kernel") ? "admin" : "viewer");
+  const session = new SshSession(stack, query.units.includes("kernel") ? "admin" : "viewer");
   const name = await resolveMemberOrLeader(session, stack, member);
-  if (name !== typed) printProgress(`${name} is the leader`);
-  const flags = [`--lines=${values.lines}`, ...buildJournalUnitFlags(units), ...period];
-  const readJournal = async (output: "printable" | { file: string }): Promise<number> => {
-    const follow = values.follow ? ["--follow"] : [];
-    const code = await runJournalctl(session, name, [...flags, ...follow], output);
-    const isExplained =
-      session.hasLoggedIn(name) || session.refusals.findReason(name) !== undefined;
-    if (code === sshFailureExitCode && !isExplained)
-      printProgress(
-        `SSH does not reach ${name}, whose machine may be booting or gone: see \`etcd-cluster status\``,
-      );
-    return code;
-  };
-  if (bucket === undefined) return readJournal("printable");
-
-  // The journal waits in a file, because its first line and its length decide what precedes it.
-  const file = join(session.folder, "journal");
-  const code = await progressReporter.during(`reading ${name}'s journal`, async () =>
-    readJournal({ file }),
-  );
-  const queryInstanceId = async (): Promise<string | undefined> =>
-    (await queryGroupInstance(requireMember(stack, name).groupName)).instanceId;
-  const { count: ownCount, firstAt } = await surveyJournal(file);
-  if (code !== 0 && ownCount === 0) {
-    const hasStored = await printStored(name);
-    const instanceId = units.includes("boot") ? await queryInstanceId() : undefined;
-    const hasConsole = instanceId !== undefined && (await printUnfinishedBoot(instanceId));
-    return hasStored || hasConsole ? exitCodes.ok : code;
-  }
-  const span = { ...query, since: Math.max(query.since, firstAt) };
-  // False if the bucket cannot be read.
-  const completed =
-    ownCount === 0 ? file : await completeJournal(file, bucket, name, span).catch(noteLeftOutLogs);
-  const shown = completed === false ? file : completed;
-  const { count } = await surveyJournal(shown);
-  if (code === 0 && completed !== false && count < maxLines) {
-    const live = { machine: (await queryInstanceId()) ?? "that runs now", hasLines: count > 0 };
-    const older = { until: Math.min(until, firstAt), maxLines: maxLines - count, live };
-    // Without entries, the file says only that there are none.
-    if ((await printStored(name, older)) && count === 0) return code;
-  }
-  await streamResult(skipJournalEntries(shown, count - maxLines));
-  if (count >= maxLines && values.since !== undefined)
-    printProgress(`these are the last ${maxLines} lines; --lines all includes earlier machines`);
-  return code;
+  if (name !== member.toLowerCase()) printProgress(`${name} is the leader`);
+  const flags = [
+    `--lines=${values.lines}`,
+    ...buildJournalUnitFlags(query.units),
+    ...timeFlags,
+    ...(values.follow ? ["--follow"] : []),
+  ];
+  if (bucket === undefined) return fetchJournal(session, name, flags, "printable");
+  const hasSince = values.since !== undefined;
+  return printJournalWithStoredLogs(session, flags, { stack, bucket, name, query, hasSince });
 }
