@@ -25,14 +25,90 @@ const stackTraceLines = 100;
 /** The first line of a Go panic's stack trace. */
 const stackHeaderPattern = /^goroutine \d+ .*\[running.*\]:$/;
 
-/** `age` orders lines of the same time: it counts the newer lines. */
-type LogLine = Readonly<
-  Record<"at" | "uptime" | "age", number> & Record<"boot" | "unit" | "text", string>
->;
+interface LogLine {
+  readonly at: number;
+  readonly boot: string;
+  readonly uptime: number;
+  /** Orders lines of the same time: it counts the newer lines. */
+  readonly age: number;
+  readonly unit: string;
+  readonly text: string;
+}
 
 /** The journal's order, which `logs` needs for its merge. Times lose it if the clock is set back. */
-const compareLines = (a: LogLine, b: LogLine): number =>
-  (a.boot === b.boot ? a.uptime - b.uptime : 0) || a.at - b.at || b.age - a.age;
+function compareLines(a: LogLine, b: LogLine): number {
+  const byUptime = a.boot === b.boot ? a.uptime - b.uptime : 0;
+  return byUptime || a.at - b.at || b.age - a.age;
+}
+
+const readField = (entry: JournalEntry, name: string): string =>
+  Buffer.from(entry[name] ?? "").toString();
+
+/** What decides whether an entry is kept, and in which share. */
+interface EntryFacts {
+  /** The alias of the unit that wrote the entry, or that it is about. */
+  readonly unit: string;
+  /** Whether etcd itself wrote it, and not systemd about etcd. */
+  readonly isFromEtcd: boolean;
+  readonly message: string;
+  /** The level of a structured line. */
+  readonly level: string | undefined;
+  /** Whether journald has ended the entry before its line's end. */
+  readonly isCut: boolean;
+  /** Whether it may be a later part of one of etcd's structured lines, such as a debug line. */
+  readonly mayBeLaterPart: boolean;
+}
+
+function readEntryFacts(entry: JournalEntry): EntryFacts {
+  const writer = logs.aliasesByUnit.get(readField(entry, "_SYSTEMD_UNIT"));
+  const subject = logs.aliasesByUnit.get(
+    readField(entry, "UNIT") || readField(entry, "OBJECT_SYSTEMD_UNIT"),
+  );
+  const isFromEtcd = writer === "etcd";
+  const message = readField(entry, "MESSAGE");
+  const level = /^\{"level":"(\w+)"/.exec(message)?.[1];
+  // journald splits a line at 48 KiB, and may drop the part that names its level. Each later part
+  // lacks a newline, or else ends the JSON.
+  const isCut = ["line-max", "eof", "pid-change"].includes(readField(entry, "_LINE_BREAK"));
+  const endsJson = message.endsWith("}") && message.includes('"');
+  const mayBeLaterPart = isFromEtcd && level === undefined && (isCut || endsJson);
+  return { unit: writer ?? subject ?? "kernel", isFromEtcd, message, level, isCut, mayBeLaterPart };
+}
+
+/**
+ * The share that an entry belongs to, unless it is dropped. `goCrash` is the message with which Go
+ * reports a crash, and etcd's `unstructured` lines may be the stack trace after such a message.
+ */
+type EntryKind = keyof typeof sharesByKind | "dropped" | "goCrash" | "unstructured";
+
+/** @param precedesTrace whether a stack trace follows, with no structured line between */
+function classifyEntry(facts: EntryFacts, precedesTrace: boolean): EntryKind {
+  const { unit, isFromEtcd, message, level, mayBeLaterPart } = facts;
+  // A panic's message may look like a later part, and a part like a panic, but has no stack trace.
+  const isPanic = precedesTrace && goCrashPattern.test(message.trimStart());
+  if (level === "debug" || (mayBeLaterPart && !isPanic)) return "dropped";
+  if (unit === "agent") return "agent";
+  if (unit !== "etcd") return "other";
+  if (!isFromEtcd || level === "panic" || level === "fatal") return "crash";
+  if (level !== undefined) return "etcd";
+  return goCrashPattern.test(message) ? "goCrash" : "unstructured";
+}
+
+/** Each line of the message gets the time, the unit and the source, as an upload stores them. */
+function buildLogLine(entry: JournalEntry, facts: EntryFacts, age: number): LogLine {
+  const { unit, message, isCut } = facts;
+  const at = Number(readField(entry, "__REALTIME_TIMESTAMP")) / 1000;
+  const pid = readField(entry, "_PID");
+  const program = readField(entry, "SYSLOG_IDENTIFIER") + (pid === "" ? "" : `[${pid}]`);
+  const prefix = `${Math.floor(at)} ${unit} ${readField(entry, "_HOSTNAME")} ${program}: `;
+  const text = (isCut ? `${message}…` : message)
+    .split("\n")
+    .map((part) => `${prefix}${part}\n`)
+    .join("");
+  const boot = readField(entry, "_BOOT_ID");
+  const uptime = Number(readField(entry, "__MONOTONIC_TIMESTAMP"));
+  return { at, boot, uptime, age, unit, text };
+}
 
 /** Takes each unit's entries newest first. Its memory is bounded, however many there are. */
 export class LogSelector {
@@ -48,47 +124,39 @@ export class LogSelector {
   #count = 0;
 
   add(entry: JournalEntry): void {
-    const read = (name: string): string => Buffer.from(entry[name] ?? "").toString();
-    const own = logs.aliasesByUnit.get(read("_SYSTEMD_UNIT"));
-    const about = logs.aliasesByUnit.get(read("UNIT") || read("OBJECT_SYSTEMD_UNIT"));
-    const [unit, message] = [own ?? about ?? "kernel", read("MESSAGE")];
-    const [, level] = /^\{"level":"(\w+)"/.exec(message) ?? [];
-    // journald splits a line at 48 KiB, and may drop the part that names its level. Each later part
-    // lacks a newline, or else ends the JSON.
-    const isCut = ["line-max", "eof", "pid-change"].includes(read("_LINE_BREAK"));
-    const endsJson = message.endsWith("}") && message.includes('"');
-    const isLaterPart = own === "etcd" && level === undefined && (isCut || endsJson);
-    // A panic's message may look like such a part, and a part like a panic, but has no stack trace.
-    const isPanic = this.#precedesTrace && goCrashPattern.test(message.trimStart());
-    if (own === "etcd") {
-      if (level !== undefined || goCrashPattern.test(message)) this.#precedesTrace = false;
-      else if (!isLaterPart && stackHeaderPattern.test(message)) this.#precedesTrace = true;
+    const facts = readEntryFacts(entry);
+    const kind = classifyEntry(facts, this.#precedesTrace);
+    if (facts.isFromEtcd) this.#updatePrecedesTrace(facts);
+    if (kind === "dropped") return;
+    const line = buildLogLine(entry, facts, this.#count);
+    this.#count += 1;
+    this.units.add(line.unit);
+    switch (kind) {
+      case "goCrash":
+        // If the share runs out, the lines nearest to the message are the ones to keep.
+        this.#keep("crash", [line, ...this.#trace.splice(0).reverse()]);
+        break;
+      case "unstructured":
+        this.#trace.push(line);
+        if (this.#trace.length > stackTraceLines) this.#keep("etcd", this.#trace.splice(0, 1));
+        break;
+      default:
+        this.#keep(kind, [line]);
     }
-    if (level === "debug" || (isLaterPart && !isPanic)) return;
-    const at = Number(read("__REALTIME_TIMESTAMP")) / 1000;
-    const source = `${read("_HOSTNAME")} ${read("SYSLOG_IDENTIFIER")}${read("_PID").replace(/.+/, "[$&]")}`;
-    const prefix = `${Math.floor(at)} ${unit} ${source}: `;
-    const text = `${message}${isCut ? "…" : ""}`
-      .split("\n")
-      .map((part) => `${prefix}${part}\n`)
-      .join("");
-    const [boot, uptime] = [read("_BOOT_ID"), Number(read("__MONOTONIC_TIMESTAMP"))];
-    const line = { at, boot, uptime, age: this.#count++, unit, text };
-    this.units.add(unit);
-    if (unit !== "etcd") this.#keep(unit === "agent" ? "agent" : "other", [line]);
-    else if (own === undefined || level === "panic" || level === "fatal")
-      this.#keep("crash", [line]);
-    else if (level !== undefined) this.#keep("etcd", [line]);
-    else if (goCrashPattern.test(message))
-      this.#keep("crash", [line, ...this.#trace.splice(0).reverse()]);
-    else if (this.#trace.push(line) > stackTraceLines) this.#keep("etcd", this.#trace.splice(0, 1));
   }
 
+  #updatePrecedesTrace({ message, level, mayBeLaterPart }: EntryFacts): void {
+    if (level !== undefined || goCrashPattern.test(message)) this.#precedesTrace = false;
+    else if (!mayBeLaterPart && stackHeaderPattern.test(message)) this.#precedesTrace = true;
+  }
+
+  /** Keeps lines until their kind's share is used up, and counts the others. */
   #keep(kind: keyof typeof sharesByKind, lines: readonly LogLine[]): void {
     // 200 bytes stay free for the note.
     const maxBytes = sharesByKind[kind] * logs.maxLogUploadBytes - 200;
     for (const line of lines) {
-      if ((this.#bytes[kind] += Buffer.byteLength(line.text)) <= maxBytes) this.#kept.push(line);
+      this.#bytes[kind] += Buffer.byteLength(line.text);
+      if (this.#bytes[kind] <= maxBytes) this.#kept.push(line);
       else this.#leftOutByUnit.set(line.unit, (this.#leftOutByUnit.get(line.unit) ?? 0) + 1);
     }
   }
