@@ -1,9 +1,9 @@
-/** A stack as the operator's scripts see it. */
+/** A stack as `etcd-cluster` sees it. */
 
 /** A fake SSH host key, unique to a name. */
 export const hostKey = (name: string): string => `ssh-ed25519 AAAAC3NzaC1lZDI1NTE5${name}`;
 
-/** The outputs of a stack with two members, as far as the operator's scripts read them. */
+/** The outputs of a stack with two members, as far as `etcd-cluster` reads them. */
 export const outputs = {
   bastionHost: "203.0.113.7",
   bastionHostKey: `${hostKey("bastion")}\n`,

@@ -5,7 +5,6 @@ import { closeSync, mkdirSync, openSync, readdirSync, readFileSync, writeFileSyn
 import { constants } from "node:os";
 import { basename, join } from "node:path";
 import { after, before, describe, it } from "node:test";
-import { fileURLToPath } from "node:url";
 import { execa } from "execa";
 import * as paths from "../../../components/contract/names/machinePaths.ts";
 import { createTestCa } from "../../support/agent/testCertificates.ts";
@@ -18,8 +17,6 @@ import { shippedCommand } from "../../support/shippedCommand.ts";
 
 const addresses = { plain: allocateAddress(), ours: allocateAddress() };
 const ends = new Ends();
-const source = (path: string): string =>
-  fileURLToPath(new URL(`../../../scripts/${path}`, import.meta.url));
 
 function write(name: string, text: string, mode = 0o600): string {
   writeFileSync(join(ends.folder, name), text, { mode });
@@ -275,18 +272,6 @@ describe("etcdctl and ours", () => {
       assert.deepEqual(readdirSync(join(ends.folder, "member")), []);
     });
   }
-
-  it("agree through the older script too, in input, output and exit code", async () => {
-    const command = [process.execPath, source("operator/etcdctl.ts"), "--"] as const;
-    for (const [line, code] of [
-      ["put older", 0],
-      ["watch -i", 3],
-    ] as const) {
-      const wanted = await run(plain, line, { input: "nonsense\n" });
-      assert.equal(wanted.code, code, wanted.stderr);
-      assert.deepEqual(await run({ ...ours, command }, line, { input: "nonsense\n" }), wanted);
-    }
-  });
 
   it("take the longest value that fits into an argument", async () => {
     const value = '\u0001"é\n'.repeat(26_000);

@@ -1,11 +1,10 @@
-/** Runs move.ts with real etcds, a fake `pulumi`, and a fake `ssh` that forwards ports. */
+/** Runs `migrate` with real etcds, a fake `pulumi`, and a fake `ssh` that forwards ports. */
 
 import assert from "node:assert/strict";
 import { chmodSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { delimiter, join } from "node:path";
 import { after, before, describe, it } from "node:test";
-import { fileURLToPath } from "node:url";
 import { Etcd3 } from "etcd3";
 import { execa } from "execa";
 import { createTestCa, type Pem } from "../../support/agent/testCertificates.ts";
@@ -16,9 +15,9 @@ import { ensureDefaultEtcd } from "../../support/etcd/etcdPrograms.ts";
 import { prepareTlsListener } from "../../support/etcd/tlsFlags.ts";
 import { buildStateWithOutputs, outputs } from "../../support/operatorStack.ts";
 import { poll } from "../../support/poll.ts";
+import { shippedCommand } from "../../support/shippedCommand.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "etcd-move-command-"));
-const script = fileURLToPath(new URL("../../../scripts/operator/move.ts", import.meta.url));
 const [ownAddress, otherAddress] = [allocateAddress(), allocateAddress()];
 const otherUrl = `https://${otherAddress}`;
 const password = "a password of theirs";
@@ -109,12 +108,21 @@ after(async () => {
 const ask = async (member: Member, ...args: readonly string[]): Promise<string> =>
   etcd.etcdctl(member, ...(member === other ? ["--user", `root:${password}`] : []), ...args);
 
-const moving = async (...args: readonly string[]): Promise<{ exitCode?: number; stderr: string }> =>
-  execa(process.execPath, [script, ...args], { env: environment, reject: false, stdin: "ignore" });
+const movingOut = ["out", "--confirm", "dev"];
 
-/** Runs move.ts in a terminal, and types a key when it asks for Enter. */
+/** Runs `migrate`, and returns its standard error without the line that names the target. */
+async function moving(...args: readonly string[]) {
+  const { exitCode, stderr } = await execa(process.execPath, [shippedCommand, "migrate", ...args], {
+    env: environment,
+    reject: false,
+    stdin: "ignore",
+  });
+  return { exitCode, stderr: stderr.replace(/^target: .*\n/, "") };
+}
+
+/** Runs `migrate` in a terminal, and types a key when it asks for Enter. */
 async function typeAtPrompt(words: readonly string[], key: string, before?: () => Promise<void>) {
-  const line = `exec ${process.execPath} ${script} ${words.join(" ")}`;
+  const line = `exec ${process.execPath} ${shippedCommand} migrate ${words.join(" ")}`;
   const options = { env: environment, reject: false, stdin: "pipe", all: true } as const;
   const run = execa("script", ["-qec", line, "/dev/null"], options);
   let said = "";
@@ -147,17 +155,17 @@ async function raiseRevision(member: Member, wanted: bigint): Promise<bigint> {
   return readRevision(member);
 }
 
-describe("move.ts", () => {
+describe("migrate", () => {
   it("refuses to move out nothing", async () => {
     await ask(other, "del", "theirs");
-    const { exitCode, stderr } = await moving("--to", otherUrl, "--check", "--revisions-go-back");
+    const { exitCode, stderr } = await moving("out", otherUrl, "--check", "--revisions-go-back");
     await ask(other, "put", "theirs", "1");
     assert.equal(exitCode, 1);
     assert.match(stderr, /1 problem:\n {2}- the old etcd has no keys to move: /);
   });
 
   it("without a terminal, switches only when told so in advance", async () => {
-    const { exitCode, stderr } = await moving("--from", otherUrl);
+    const { exitCode, stderr } = await moving("in", otherUrl);
     assert.equal(exitCode, 2, stderr);
     assert.match(stderr, /add --switch/);
   });
@@ -165,7 +173,7 @@ describe("move.ts", () => {
   it("names a value that is too large, and its setting, before anything is copied", async () => {
     const client = new Etcd3({ hosts: other.clientUrl, auth: { username: "root", password } });
     await client.put("very/large").value(Buffer.alloc(1_700_000));
-    const { exitCode, stderr } = await moving("--from", otherUrl, "--switch");
+    const { exitCode, stderr } = await moving("in", otherUrl, "--switch");
     await client.delete().key("very/large");
     client.close();
     assert.equal(exitCode, 1);
@@ -177,7 +185,7 @@ describe("move.ts", () => {
   });
 
   it("with --check only says what it would do", async () => {
-    const { exitCode, stderr } = await moving("--from", otherUrl, "--check");
+    const { exitCode, stderr } = await moving("in", otherUrl, "--check");
     assert.equal(exitCode, 0, stderr);
     assert.match(
       stderr,
@@ -187,7 +195,7 @@ describe("move.ts", () => {
   });
 
   it("moves in when Enter is pressed, with a user's password; Ctrl-C before that ends it", async () => {
-    const words = ["--from", otherUrl, "--revisions-go-back"];
+    const words = ["in", otherUrl, "--revisions-go-back"];
     const ended = await typeAtPrompt(words, "\u0003");
     assert.match(ended.said, /Not switched.*interrupted/s);
     assert.ok(
@@ -205,7 +213,7 @@ describe("move.ts", () => {
   });
 
   it("says that the move is done when it is typed again, and changes nothing", async () => {
-    const { exitCode, stderr } = await moving("--from", otherUrl, "--switch");
+    const { exitCode, stderr } = await moving("in", otherUrl, "--switch");
     assert.equal(exitCode, 1);
     assert.match(
       stderr,
@@ -218,14 +226,14 @@ describe("move.ts", () => {
     await ask(other, "alarm", "disarm");
     await ask(other, "del", "theirs");
     const revision = await raiseRevision(own, (await readRevision(other)) + 1n);
-    const lower = await moving("--to", otherUrl, "--switch");
+    const lower = await moving(...movingOut, otherUrl, "--switch");
     assert.equal(lower.exitCode, 1);
     assert.match(
       lower.stderr,
       RegExp(`1 problem:\n.* --mark-compacted --bump-revision ${revision + 1_000_000_000n}\``),
     );
     const higher = await raiseRevision(other, revision + 2n);
-    const uncompacted = await moving("--to", otherUrl, "--switch");
+    const uncompacted = await moving(...movingOut, otherUrl, "--switch");
     assert.equal(uncompacted.exitCode, 1);
     assert.match(uncompacted.stderr, RegExp(`1 problem:\n.* \`etcdctl compact ${higher}\``));
     assert.equal(await ask(other, "get", "theirs"), "");
@@ -233,7 +241,7 @@ describe("move.ts", () => {
   });
 
   it("does not switch if the cluster's revision overtakes the other etcd's during the copy", async () => {
-    const { exitCode, said } = await typeAtPrompt(["--to", otherUrl], "\n", async () => {
+    const { exitCode, said } = await typeAtPrompt([...movingOut, otherUrl], "\n", async () => {
       await raiseRevision(own, await readRevision(other));
     });
     assert.equal(exitCode, 1, said);
@@ -244,11 +252,12 @@ describe("move.ts", () => {
   it("moves out again", async () => {
     await ask(other, "del", "", "--prefix");
     await ask(other, "compact", String(await raiseRevision(other, (await readRevision(own)) + 1n)));
-    const { exitCode, stderr } = await moving("--to", otherUrl, "--switch");
+    const { exitCode, stderr } = await moving(...movingOut, otherUrl, "--switch");
     assert.equal(exitCode, 0, stderr);
     assert.equal(await ask(other, "get", "theirs", "--print-value-only"), "3");
     await assert.rejects(ask(own, "put", "theirs", "4"), /corrupt cluster/);
-    assert.match((await moving("--to", otherUrl, "--switch")).stderr, /the move is done already/);
+    const again = await moving(...movingOut, otherUrl, "--switch");
+    assert.match(again.stderr, /the move is done already/);
     await ask(own, "alarm", "disarm");
   });
 
@@ -257,9 +266,9 @@ describe("move.ts", () => {
       { member: other, auth: { username: "root", password } },
       { member: own },
     ] as const;
-    for (const [from, to, flag] of [
-      [ends[0], ends[1], "--from"],
-      [ends[1], ends[0], "--to"],
+    for (const [from, to, direction] of [
+      [ends[0], ends[1], ["in"]],
+      [ends[1], ends[0], movingOut],
     ] as const) {
       await ask(to.member, "alarm", "disarm");
       await ask(to.member, "del", "", "--prefix");
@@ -267,7 +276,7 @@ describe("move.ts", () => {
       try {
         await contenders.queueUp(from);
         const { exitCode, stderr } = await moving(
-          flag,
+          ...direction,
           `${otherAddress}:2379`,
           "--switch",
           "--revisions-go-back",
@@ -283,7 +292,7 @@ describe("move.ts", () => {
 
   it("says that a member's database has no hash, and restores no file over keys", async () => {
     await etcd.stop(other, "SIGKILL");
-    const { exitCode, stderr } = await moving("--from", join(other.data, "member/snap/db"));
+    const { exitCode, stderr } = await moving("in", join(other.data, "member/snap/db"));
     assert.equal(exitCode, 1);
     assert.match(
       stderr,

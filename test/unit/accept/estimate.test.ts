@@ -1,4 +1,4 @@
-/** Tests the cost estimate of `make accept`. */
+/** Tests the cost estimate of `etcd-cluster accept`. */
 
 import { estimateRunCostUsd } from "../../../scripts/accept/estimate.ts";
 import { configChangesByStep, buildInitialStackConfig } from "../../../scripts/accept/settings.ts";

@@ -1,4 +1,4 @@
-/** Tests how `make accept` reads a group's activities. */
+/** Tests how `etcd-cluster accept` reads a group's activities. */
 
 import type { Activity } from "@aws-sdk/client-auto-scaling";
 

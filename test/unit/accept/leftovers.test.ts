@@ -1,4 +1,4 @@
-/** Tests how `make accept` lists what it could not remove. */
+/** Tests how `etcd-cluster accept` lists what it could not remove. */
 
 import {
   summarizeLeftovers,

@@ -1,4 +1,4 @@
-/** Tests how `make accept` recognises killed runs. */
+/** Tests how `etcd-cluster accept` recognises killed runs. */
 
 import { stringify } from "yaml";
 import {

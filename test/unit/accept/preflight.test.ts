@@ -1,4 +1,4 @@
-/** Tests the account checks before `make accept` starts. */
+/** Tests the account checks before `etcd-cluster accept` starts. */
 
 import {
   lacksPulumiPassphrase,

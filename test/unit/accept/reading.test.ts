@@ -1,4 +1,4 @@
-/** Tests how `make accept` parses the output of etcd and Pulumi. */
+/** Tests how `etcd-cluster accept` parses the output of etcd and Pulumi. */
 
 import { findNextElectionTime } from "../../../scripts/accept/elections.ts";
 import {

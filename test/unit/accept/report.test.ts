@@ -1,4 +1,4 @@
-/** Tests the report of `make accept`. */
+/** Tests the report of `etcd-cluster accept`. */
 
 import { unhealthyDetectionSeconds } from "../../../components/contract/limits/balancerCheck.ts";
 import { awsBehaviourQuestions, compareAnswerWithLab } from "../../../scripts/accept/questions.ts";

@@ -22,7 +22,7 @@ let provider: ProviderClient;
 before(async () => {
   lab = await startTestLab();
   process.env["AWS_ENDPOINT_URL"] = lab.lab.endpoint;
-  // The operator's scripts call AWS with what the shell has.
+  // `etcd-cluster` calls AWS with what the shell has.
   process.env["AWS_REGION"] = region;
   process.env["AWS_ACCESS_KEY_ID"] = labAdminCredentials.accessKeyId;
   process.env["AWS_SECRET_ACCESS_KEY"] = labAdminCredentials.secretAccessKey;

@@ -1,4 +1,4 @@
-/** Tests how `make accept` handles processes and signals. Its AWS calls are tested in the lab. */
+/** Tests how `accept` handles processes and signals. Its AWS calls are tested in the lab. */
 
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
@@ -31,6 +31,7 @@ import { repositoryRoot as project } from "../../../../lab/toolchain/engine.ts";
 import { buildInitialStackConfig } from "../../../../scripts/accept/settings.ts";
 import { scaleDeadline } from "../../../support/deadline.ts";
 import { until } from "../../../support/poll.ts";
+import { shippedCommand } from "../../../support/shippedCommand.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "etcd-accept-"));
 after(() => {
@@ -92,7 +93,7 @@ test("a run ends although its output is not read", async () => {
     import { writeFileSync } from "node:fs";
     import { setTimeout } from "node:timers/promises";
     import { runCliMain as main } from ${JSON.stringify(library.href)};
-    await main("x", async () => {
+    await main(async () => {
       for (let line = 0; line < 5; line += 1) {
         process.stdout.write(String(line));
         await setTimeout(20);
@@ -189,7 +190,7 @@ test("--clean removes what a killed run left, and names the runs that it leaves 
     }
     const { stdout, exitCode } = await execa(
       process.execPath,
-      [join(project, "scripts", "accept", "accept.ts"), "--clean"],
+      [shippedCommand, "accept", "--clean"],
       {
         cwd: folder,
         reject: false,

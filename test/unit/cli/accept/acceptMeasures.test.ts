@@ -1,4 +1,4 @@
-/** Tests what `make accept` asks and measures, against stand-ins for AWS on loopback. */
+/** Tests what `accept` asks and measures, against stand-ins for AWS on loopback. */
 
 import assert from "node:assert/strict";
 import { once } from "node:events";

@@ -8,10 +8,10 @@ import { runReplaceCommand } from "../../../../scripts/cli/commands/replace.ts";
 import { runReplaceVolumeCommand } from "../../../../scripts/cli/commands/replaceVolume.ts";
 import { setClusterSelection } from "../../../../scripts/cli/stack/selection.ts";
 import { CommandRefusedError } from "../../../../scripts/cli/terminal/errors.ts";
-import { confirmByFlag } from "../../../../scripts/operator/shared/confirmation.ts";
 import { buildStateWithOutputs, hostKey, outputs } from "../../../support/operatorStack.ts";
 import { frozen, healthy } from "../agentAnswers.ts";
 import { capture } from "../capture.ts";
+import { confirmByFlag } from "../confirmation.ts";
 import { member } from "../outcomes.ts";
 import { startShell } from "../twoAccounts.ts";
 

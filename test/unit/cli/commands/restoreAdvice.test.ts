@@ -1,7 +1,6 @@
 /** Tests that every way to restore says which clients to restart, in its plan and at its end. */
 
 import assert from "node:assert/strict";
-import { join } from "node:path";
 import { after, test } from "node:test";
 import { execa } from "execa";
 import { restartCachingClientsAdvice as advice } from "../../../../scripts/cli/terminal/advice.ts";
@@ -17,11 +16,11 @@ after(() => {
 const python = needs("python3");
 
 /** Returns the exit code, and for both outputs how often each has the advice, and its last line. */
-async function runRestore(program: readonly string[], line: string, facts: object = {}) {
+async function runRestore(line: string, facts: object = {}) {
   member.reset(facts);
   const { exitCode, stdout, stderr } = await execa(
     process.execPath,
-    ["--no-warnings", ...program, ...line.split(" ")],
+    ["--no-warnings", shippedCommand, "restore", ...line.split(" ")],
     { env: member.variables, extendEnv: false, reject: false },
   );
   const counts = [stdout, stderr].map((text) => text.split(advice).length - 1);
@@ -29,18 +28,15 @@ async function runRestore(program: readonly string[], line: string, facts: objec
   return { seen: { exitCode, counts, endsWithAdvice }, stdout, stderr };
 }
 
-const command = [shippedCommand, "restore"];
-const olderScript = [join(import.meta.dirname, "../../../../scripts/operator/restore.ts")];
-
-for (const [title, program, line, facts, exitCode, counts] of [
-  ["a plan with a quorum", command, `--copy ${copy}`, { hasQuorum: true }, 4, [1, 0]],
-  ["a restore", command, `--copy ${copy} --confirm dev`, {}, 0, [1, 1]],
-  ["a run that finishes another", command, "--confirm dev", { isRestoring: true }, 0, [0, 1]],
-  ["the older script's plan for a revision", olderScript, "--before-revision 2", {}, 0, [1, 0]],
-  ["the older script", olderScript, "--confirm dev", {}, 0, [1, 1]],
+for (const [title, line, facts, exitCode, counts] of [
+  ["a plan with a quorum", `--copy ${copy}`, { hasQuorum: true }, 4, [1, 0]],
+  ["a restore", `--copy ${copy} --confirm dev`, {}, 0, [1, 1]],
+  ["a run that finishes another", "--confirm dev", { isRestoring: true }, 0, [0, 1]],
+  ["a plan for a revision", "--before-revision 2", {}, 4, [1, 0]],
+  ["a restore of the newest copy", "--confirm dev", {}, 0, [1, 1]],
 ] as const) {
   test(`${title} says which clients to restart`, python, async () => {
-    const { seen, stderr } = await runRestore(program, line, facts);
+    const { seen, stderr } = await runRestore(line, facts);
     assert.deepEqual(seen, { exitCode, counts, endsWithAdvice: counts[1] === 1 }, stderr);
   });
 }
@@ -49,10 +45,7 @@ test(
   "with --json, the advice is on standard error, and the result is unchanged",
   python,
   async () => {
-    const { seen, stdout, stderr } = await runRestore(
-      command,
-      `--copy ${copy} --confirm dev --json`,
-    );
+    const { seen, stdout, stderr } = await runRestore(`--copy ${copy} --confirm dev --json`);
     assert.deepEqual(seen, { exitCode: 0, counts: [0, 2], endsWithAdvice: true }, stderr);
     assert.deepEqual(JSON.parse(stdout), {
       cluster: "dev",

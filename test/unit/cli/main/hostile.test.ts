@@ -1,7 +1,6 @@
 /**
- * Tests the operators' scripts against a compromised machine, with a fake ssh, pulumi and AWS. Its
- * answers must not run on the workstation, get into Pulumi's state, or forge output on the
- * terminal.
+ * Tests `etcd-cluster` against a compromised machine, with a fake ssh, pulumi and AWS. Its answers
+ * must not run on the workstation, get into Pulumi's state, or forge output on the terminal.
  */
 
 import assert from "node:assert/strict";
@@ -12,7 +11,6 @@ import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
-import { fileURLToPath } from "node:url";
 import { EC2, TerminateInstancesCommand, type DescribeInstancesCommand } from "@aws-sdk/client-ec2";
 import { execa } from "execa";
 import type { AcceptanceStepContext } from "../../../../scripts/accept/steps/context.ts";
@@ -21,6 +19,7 @@ import type { PulumiCheckpoint } from "../../../../scripts/cli/stack/deployment.
 import { scaleDeadline } from "../../../support/deadline.ts";
 import { clusterResources } from "../../../support/operatorStack.ts";
 import { needs } from "../../../support/programs.ts";
+import { shippedCommand } from "../../../support/shippedCommand.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "etcd-hostile-"));
 const file = (name: string): string => join(folder, name);
@@ -88,14 +87,13 @@ function says(member: string, stdout: object | string, stderr = ""): void {
   writeFileSync(file(`${member}.stderr`), stderr);
 }
 
-const scripts = fileURLToPath(new URL("../../../../scripts/operator/", import.meta.url));
-
 /** Starts a program on the workstation. */
 function start(program: string, args: readonly string[]) {
   return execa(program, args, {
     env: {
       PATH: `${folder}:${process.env["PATH"]}`,
       NODE_NO_WARNINGS: "1",
+      FORCE_COLOR: undefined,
       AWS_ENDPOINT_URL: `http://127.0.0.1:${(aws.address() as AddressInfo).port}`,
       AWS_REGION: "eu-central-1",
       AWS_ACCESS_KEY_ID: "test",
@@ -107,8 +105,7 @@ function start(program: string, args: readonly string[]) {
   });
 }
 
-const operator = (script: string, ...args: readonly string[]) =>
-  start(process.execPath, [`${scripts}${script}.ts`, ...args]);
+const runCli = (...args: readonly string[]) => start(process.execPath, [shippedCommand, ...args]);
 
 /**
  * Clears the line above and writes another one; the second sign does what ESC [ does, the third
@@ -117,9 +114,15 @@ const operator = (script: string, ...args: readonly string[]) =>
 const paint = "\u001b[1A\u001b[2K\rm1 is well\u009b7m\u202e";
 const painted = "\\u{1b}[1A\\u{1b}[2Km1 is well\\u{9b}7m\\u{202e}";
 
+/** One answer that fits both the agent's `survey` and its `restore`. */
 const restorable = {
   cluster: "dev",
   generation: 2,
+  roster: ["m1", "m2"],
+  sees: [],
+  canAttest: true,
+  hasQuorum: false,
+  isRestoring: false,
   phase: "rollCall",
   epoch: 5,
   attested: [],
@@ -130,9 +133,10 @@ const restorable = {
 test("restore: the holder of a copy must be a member's name, and never an option of ssh", async () => {
   const holder = `-oProxyCommand=touch ${file("owned")}`;
   says("m1", { ...restorable, chosen: { name: "m2", holder } });
-  const { exitCode, stderr } = await operator("restore", "--confirm", "dev");
+  says("m2", restorable);
+  const { exitCode, stderr } = await runCli("restore", "--confirm", "dev");
   assert.equal(existsSync(file("owned")), false);
-  assert.match(stderr, /^restore: m1: the agent's output cannot be read/m);
+  assert.match(stderr, /^etcd-cluster: m1: the agent's output cannot be read/m);
   assert.equal(exitCode, 1);
 });
 
@@ -141,34 +145,40 @@ test("restore: the command that it prints contains nothing that a shell would ru
     { cluster: "dev; reboot" },
     { candidates: [{ ...restorable.candidates[0], name: "$(reboot)" }] },
   ]) {
-    says("m1", { ...restorable, ...change });
-    assert.equal((await operator("restore")).stdout, "");
+    for (const member of ["m1", "m2"]) says(member, { ...restorable, ...change });
+    assert.equal((await runCli("restore")).stdout, "");
   }
+  says("m2", restorable);
   says("m1", restorable, `calls the roll\n${paint}\n`);
-  const { stdout, stderr } = await operator("restore");
-  assert.match(stdout, /--confirm dev\n$/);
-  const messages = stderr.replace(/^target: .*\n/, "");
-  assert.equal(messages, `m1: calls the roll\nm1: ${painted.replace("m1", " m1")}\n`);
+  const { stderr, exitCode } = await runCli("restore");
+  assert.equal(exitCode, 4, stderr);
+  assert.match(stderr, /--confirm dev\n$/);
+  assert.deepEqual(stderr.match(/^m1.*/gm), [
+    "m1: calls the roll",
+    `m1: ${painted.replace("m1", " m1")}`,
+  ]);
 });
 
 test("status: a member has one row, and control characters are not printed", async () => {
   says("m1", { name: "m1", role: "leader", health: "healthy" });
   says("m2", { name: "m2", role: "follower", health: `ill\nm1${" ".repeat(200)}\u2800${paint}` });
-  const { stdout } = await operator("status");
-  assert.deepEqual(stdout.split("\n").slice(1), [
-    "m1      eu-central-1a  10.42.0.11  -        leader    -        -     -         healthy",
-    `m2      eu-central-1a  10.42.0.10  -        follower  -        -     -         ill m1 \\u{2800}${painted.replace("m1", " m1")}`,
-    "",
-  ]);
+  const { stdout } = await runCli("status", "--verbose");
+  assert.deepEqual(stdout.match(/^m\d {2}/gm), ["m1  ", "m2  "]);
+  assert.match(stdout, /^m1 .* leader .* healthy$/m);
+  const health = `ill m1 \\u{2800}${painted.replace("m1", " m1")}`;
+  assert.ok(stdout.includes(`\nm2: ${health}\n`), stdout);
+  for (const sign of ["\u001b", "\r", "\u009b", "\u202e", "\u2800"]) {
+    assert.ok(!stdout.includes(sign), JSON.stringify(stdout));
+  }
 });
 
 test("verify: a member cannot answer for another one", async () => {
   const well = { id: "a1", clusterId: "c1", version: "3.6.17", revision: 7, dbSizeBytes: 1 };
   says("m1", "", "");
   says("m2", { ...well, name: "m1", role: "leader" });
-  const { stdout, exitCode } = await operator("verify", "--timeout-seconds", "1");
+  const { stdout, exitCode } = await runCli("verify", "--timeout-seconds", "1");
   assert.match(stdout, /\nm2 {6}leader/);
-  assert.equal(exitCode, 1);
+  assert.equal(exitCode, 3);
 });
 
 test("backup: not from one of two members that both claim to lead, and not under another member's name", async () => {
@@ -185,18 +195,18 @@ test("backup: not from one of two members that both claim to lead, and not under
   });
   says("m1", taken("m1"));
   says("m2", taken("m1"));
-  const unsure = await operator("backup");
+  const unsure = await runCli("backup", "create");
   assert.deepEqual([unsure.stdout, unsure.exitCode], ["", 1]);
   assert.match(unsure.stderr, /m1 and m2 both report that they are the leader/);
-  assert.equal((await operator("backup", "--member", "m1")).stdout, "backups/m1/x.db\n");
-  assert.equal((await operator("backup", "--member", "m2")).stdout, "");
+  assert.equal((await runCli("backup", "create", "--member", "m1")).stdout, "backups/m1/x.db\n");
+  assert.equal((await runCli("backup", "create", "--member", "m2")).stdout, "");
 });
 
 test("adopt-volumes: only a volume that AWS confirms as this member's gets into Pulumi's state", async () => {
   says("m1", { volumeId: ownVolume });
   for (const volumeId of [ownVolume, "vol-0123456789abcdef0"]) {
     says("m2", { volumeId });
-    const { exitCode, stderr } = await operator("adopt-volumes", "--apply");
+    const { exitCode, stderr } = await runCli("state", "adopt-volumes", "--confirm", "dev");
     const { deployment } = JSON.parse(readFileSync(file("imported"), "utf8")) as PulumiCheckpoint;
     const volumes = deployment.resources?.filter(({ type }) => type === "aws:ebs/volume:Volume");
     assert.deepEqual(
@@ -218,7 +228,7 @@ test("adopt-volumes: without an answer, a member's only volume is adopted if a m
         <tagSet><item>${tag("etcd-cluster:member", "m1")}</item></tagSet></item>`,
     );
     answers.DescribeVolumes = `<R><volumeSet>${items.join("")}</volumeSet></R>`;
-    const { stdout } = await operator("adopt-volumes", "--apply");
+    const { stdout } = await runCli("state", "adopt-volumes", "--confirm", "dev");
     return stdout;
   };
   assert.match(await adoptedOf("deleting", "in-use"), /^m1 uses vol-00000001;.*\nadopted/);
@@ -233,11 +243,11 @@ test(
     const line = `ü\t${paint}\n`;
     const shown = `ü\t${painted}`;
     says("m1", line, line);
-    const logs = await operator("logs", "--member", "m1");
+    const logs = await runCli("logs", "m1");
     assert.deepEqual([logs.stdout, logs.stderr], [`${shown}\n`, `${shown}\n`]);
-    const piped = await operator("etcdctl", "get", "k");
+    const piped = await runCli("etcdctl", "--", "get", "k");
     assert.deepEqual([piped.stdout, piped.stderr], [line, `${shown}\n`]);
-    const command = `${process.execPath} ${scripts}etcdctl.ts get k`;
+    const command = `${process.execPath} ${shippedCommand} etcdctl -- get k`;
     const onTerminal = await start("script", ["-qec", command, "/dev/null"]);
     assert.ok(onTerminal.stdout.includes(shown), JSON.stringify(onTerminal.stdout));
     assert.ok(!onTerminal.stdout.includes("\u001b"), JSON.stringify(onTerminal.stdout));
@@ -283,7 +293,7 @@ test("adopt-volumes: a stack whose first `up` was refused has no cluster yet", a
     writeFileSync(file("state"), JSON.stringify(state));
   });
   writeFileSync(file("state"), JSON.stringify({ deployment: { resources: [cluster] } }));
-  const { exitCode, stderr } = await operator("adopt-volumes", "--apply");
-  assert.match(stderr, /^adopt-volumes: the stack has no cluster yet \(missing: [\w, ]+\): run/);
+  const { exitCode, stderr } = await runCli("state", "adopt-volumes", "--confirm", "dev");
+  assert.match(stderr, /^etcd-cluster: the stack has no cluster yet \(missing: [\w, ]+\): run/);
   assert.equal(exitCode, 1);
 });

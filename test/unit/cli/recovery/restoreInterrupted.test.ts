@@ -2,7 +2,6 @@
 
 import assert from "node:assert/strict";
 import { existsSync, rmSync } from "node:fs";
-import { join } from "node:path";
 import { after, beforeEach, test } from "node:test";
 import { execa } from "execa";
 import { restartCachingClientsAdvice as advice } from "../../../../scripts/cli/terminal/advice.ts";
@@ -19,12 +18,12 @@ beforeEach(() => {
   member.reset();
 });
 
-const start = (line: string, program = [shippedCommand, "restore"]) =>
-  execa(process.execPath, ["--no-warnings", ...program, ...line.split(" ").filter(Boolean)], {
-    env: member.variables,
-    extendEnv: false,
-    reject: false,
-  });
+const start = (line: string) =>
+  execa(
+    process.execPath,
+    ["--no-warnings", shippedCommand, "restore", ...line.split(" ").filter(Boolean)],
+    { env: member.variables, extendEnv: false, reject: false },
+  );
 
 /** Sends a signal to a restore once its member has received this command. */
 async function interrupt(line: string, call: string, signal: NodeJS.Signals) {
@@ -48,8 +47,6 @@ function ageNotes(hours: number): void {
     text.replace(/(?<=At":)\d+/g, (time) => String(Number(time) - hours * 3_600_000)),
   );
 }
-
-const olderScript = [join(import.meta.dirname, "../../../../scripts/operator/restore.ts")];
 
 const python = needs("python3");
 
@@ -241,31 +238,23 @@ test(
   },
 );
 
-test("the older script does not repeat a restore whose answer was lost", python, async () => {
-  member.script({ dropsAfter: "restore --confirm" });
-  const first = await start("--at 1m --confirm dev", olderScript);
+test("a relative time does not repeat a restore whose answer was lost", python, async () => {
+  member.script({ dropsAfter: "switch" });
+  const first = await start("--at 1m --confirm dev");
   assert.ok(first.stderr.includes(`not known: whether generation 2 has begun. If so: ${advice}`));
   member.script({});
-  const second = await start("--at 1m --confirm dev", olderScript);
-  assert.deepEqual([first.exitCode, second.exitCode, member.readGeneration()], [1, 1, 2]);
+  const second = await start("--at 1m --confirm dev");
+  assert.deepEqual([first.exitCode, second.exitCode, member.readGeneration()], [1, 0, 2]);
 });
 
-test("the older script does not count a relative time anew", python, async () => {
+test("a relative time is not counted anew after a lost connection", python, async () => {
   member.script({ dropsBefore: "moment" });
-  const first = await start("--at 1m --confirm dev", olderScript);
+  const first = await start("--at 1m --confirm dev");
   member.script({});
-  const { exitCode, stderr } = await start("--at 1m --confirm dev", olderScript);
+  const { exitCode, stderr } = await start("--at 1m --confirm dev");
   const at = /^--at is (.*)/m.exec(first.stderr)?.[1];
   assert.ok(stderr.includes(`to finish that restore: \`etcd-cluster restore --at ${at} `), stderr);
   assert.deepEqual([exitCode, member.readGeneration()], [1, 1]);
-});
-
-test("a time that the member refuses does not block the older script", python, async () => {
-  member.script({ fails: "moment" });
-  await start("--at 1m --confirm dev", olderScript);
-  member.script({});
-  const { exitCode } = await start("--at 1m --confirm dev", olderScript);
-  assert.deepEqual([exitCode, member.readGeneration()], [0, 2]);
 });
 
 test("a result that is not delivered leaves the restore open", python, async () => {

@@ -3,9 +3,8 @@
  */
 
 import assert from "node:assert/strict";
-import { mkdirSync, readdirSync, readFileSync } from "node:fs";
-import { join } from "node:path";
-import { after, mock, test } from "node:test";
+import { mkdirSync, readFileSync } from "node:fs";
+import { after, test } from "node:test";
 import { execa } from "execa";
 import { createCliProgram } from "../../../../scripts/cli/main/program.ts";
 import { getAwsClientConfig, identifyCaller } from "../../../../scripts/cli/aws/credentials.ts";
@@ -89,61 +88,34 @@ test("with another account's credentials no command changes anything, in AWS, by
   }
 });
 
-const operator = join(import.meta.dirname, "../../../../scripts/operator");
-
-/** Runs a script of scripts/operator in this process, and returns its standard error. */
-async function runScript(line: string): Promise<string> {
-  const [name = "", ...args] = line.split(" ");
-  const write = mock.method(process.stderr, "write", () => true);
-  process.argv.splice(2, Infinity, ...args);
-  await import(`${join(operator, name)}.ts?${encodeURIComponent(line)}`);
-  write.mock.restore();
-  process.exitCode = 0;
-  return write.mock.calls.map((call) => String(call.arguments[0])).join("");
-}
-
-test("the make targets name their target, and change nothing in another account or in the state", async () => {
-  const withAws = [
-    "fence --members m1 --confirm dev",
-    "fence --members m1 --release",
-    "restore --fenced m2 --confirm dev",
-    "import-backup --from other-bucket --uid u --confirm dev",
-    "adopt-volumes --apply",
-    "recover-state --apply",
-  ];
-  // SSH reaches only the stack's own machines, whatever the AWS credentials are.
-  const withSsh = ["replace --member m1"];
-  const others = readdirSync(operator)
-    .filter((file) => file.endsWith(".ts"))
-    .map((file) => file.replace(".ts", ""))
-    .filter((name) => ![...withAws, ...withSsh].some((line) => line.startsWith(`${name} `)));
-  // These have no plan and change nothing in AWS, except `delete-kept`, which reads no stack.
-  assert.equal(
-    others.join(),
-    "alarms,backup,delete-kept,denied,etcdctl,history,logs,move,ssh,status,verify,watch",
-  );
-  const state = stateIn(staging, { region: "eu-central-1" });
-  for (const line of [...withAws, ...withSsh]) {
-    enter({ AWS_ACCESS_KEY_ID: production, AWS_SECRET_ACCESS_KEY: "s" }, state);
-    const stderr = await runScript(line);
+test("a command names its target before it refuses another account", async (t) => {
+  const write = t.mock.method(process.stderr, "write", () => true);
+  for (const line of [
+    "unfence m1",
+    "fence m1 --confirm dev",
+    "replace m1 --confirm dev",
+    "restore --fence m2 --confirm dev",
+    "backup import --from other-bucket --confirm dev",
+    "state adopt-volumes --confirm dev",
+    "state repair --confirm dev",
+  ]) {
+    enter({ AWS_PROFILE: "production" });
+    write.mock.resetCalls();
+    await assert.rejects(typed(line), bothAccounts, line);
+    const stderr = write.mock.calls.map((call) => String(call.arguments[0])).join("");
     assert.match(stderr, new RegExp(`^target: .*stack dev, account ${staging}`, "m"), line);
-    if (withAws.includes(line))
-      assert.match(stderr.replace(/^this command, .*/m, ""), bothAccounts, line);
-    assert.deepEqual(changes(), [], line);
-    assert.doesNotMatch(readFileSync(shell.file("ran"), "utf8"), /cancel|refresh/, line);
   }
 });
 
-test("the make targets record their events", async () => {
+test("an event has the command's name and its members", async () => {
   for (const [line, words, outcome] of [
-    ["fence --release --members m1,m2", "unfence m1 m2", "done"],
-    ["fence --members m2", "fence m2", "checked"],
-    ["restore --confirm dev", "restore", "failed"],
-    ["replace --member m7", "replace m7", "failed"],
+    ["unfence m1 m2", "unfence m1 m2", "done"],
+    ["fence m2", "fence m2", "notConfirmed"],
+    ["restore --confirm dev", "restore", "refused"],
+    ["replace m7 --confirm dev", "replace m7", "refused"],
   ] as const) {
     enter({ AWS_PROFILE: "staging" });
-    shell.objects.clear();
-    await runScript(line);
+    await execa(process.execPath, [shippedCommand, ...line.split(" ")], { reject: false });
     const events = [...shell.objects.values()].join();
     assert.match(events, RegExp(`"text":"${words}, by [^"]*","outcome":"${outcome}"`));
   }

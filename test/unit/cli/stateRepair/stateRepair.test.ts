@@ -168,7 +168,7 @@ describe("whose process", () => {
     ],
     [["pulumi-language-nodejs", "127.0.0.1:41241"], "plugin"],
     [["/opt/node", "main.ts", "127.0.0.1:41241"], "plugin"],
-    [["/opt/node", "scripts/operator/recover-state.ts", "--apply"], undefined],
+    [["/opt/node", "etcd-cluster.mjs", "state", "repair"], undefined],
     [["vim", "127.0.0.1:41241"], undefined],
     [[""], undefined],
   ];

@@ -7,10 +7,10 @@ import { runReplaceCommand } from "../../../../scripts/cli/commands/replace.ts";
 import { runStatusCommand } from "../../../../scripts/cli/commands/status.ts";
 import { setClusterSelection } from "../../../../scripts/cli/stack/selection.ts";
 import { CommandRefusedError } from "../../../../scripts/cli/terminal/errors.ts";
-import { confirmByFlag } from "../../../../scripts/operator/shared/confirmation.ts";
 import { buildStateWithOutputs, hostKey, outputs } from "../../../support/operatorStack.ts";
 import { healthy } from "../agentAnswers.ts";
 import { capture } from "../capture.ts";
+import { confirmByFlag } from "../confirmation.ts";
 import { member } from "../outcomes.ts";
 import { staging, startShell } from "../twoAccounts.ts";
 

@@ -1,4 +1,4 @@
-/** Tests the members' status rows, and the table of `make status`. */
+/** Tests the members' status rows, and the notes below their table. */
 
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
@@ -6,8 +6,8 @@ import type { Activity, AutoScalingGroup } from "@aws-sdk/client-auto-scaling";
 import {
   buildMemberStatusRow,
   explainMissingInstance,
+  listStatusNotes,
 } from "../../../../scripts/cli/status/members.ts";
-import { formatStatusTable } from "../../../../scripts/operator/shared/statusTable.ts";
 import { member, outcome } from "../outcomes.ts";
 
 test("a member without a machine: what AWS says, and how a suspended group is resumed", () => {
@@ -55,9 +55,9 @@ describe("status", () => {
     assert.equal(row.instanceId, "i-1");
     assert.equal(row.health, "healthy");
     assert.equal(row.volumeId, "vol-01");
-    assert.match(
-      formatStatusTable([row]),
-      /^m1 +eu-central-1a +10\.42\.0\.10 +i-1 +leader +3\.6\.17 +20 KiB +7 +healthy$/m,
+    assert.deepEqual(
+      [row.name, row.zone, row.address, row.role, row.version, row.dbSizeBytes, row.revision],
+      ["m1", "eu-central-1a", "10.42.0.10", "leader", "3.6.17", 20480, 7],
     );
   });
   test("what a machine waits for is shown below the table", () => {
@@ -69,20 +69,17 @@ describe("status", () => {
     const said = { name: "m1", health: "etcd does not answer", agent };
     const row = buildMemberStatusRow(member, { ...outcome, stdout: JSON.stringify(said) });
     assert.deepEqual(row.agent, agent);
-    assert.match(
-      formatStatusTable([row]),
-      /^m1 is waiting \(volume-elsewhere\): vol-01 is still attached to i-2$/m,
-    );
+    assert.deepEqual(listStatusNotes([row], Date.now()), [
+      "m1 is waiting (volume-elsewhere): vol-01 is still attached to i-2",
+    ]);
   });
   test("what a machine refuses is shown below the table", () => {
     const agent = { state: "refused", reason: "the volume is a copy" };
     const said = { name: "m1", health: "etcd does not answer", agent };
-    assert.match(
-      formatStatusTable([
-        buildMemberStatusRow(member, { ...outcome, stdout: JSON.stringify(said) }),
-      ]),
-      /^m1 refuses to continue: the volume is a copy$/m,
-    );
+    const row = buildMemberStatusRow(member, { ...outcome, stdout: JSON.stringify(said) });
+    assert.deepEqual(listStatusNotes([row], Date.now()), [
+      "m1 refuses to continue: the volume is a copy",
+    ]);
   });
   test("the last backup, the last drill and problems are shown below the table, once", () => {
     const now = 10_000_000;
@@ -101,7 +98,7 @@ describe("status", () => {
     const rows = [upkeepOf(5), upkeepOf(3, { problems: { backup: "no room" } })].map((said) =>
       buildMemberStatusRow(member, { ...outcome, stdout: JSON.stringify(said) }),
     );
-    assert.deepEqual(formatStatusTable(rows, now).split("\n").slice(3), [
+    assert.deepEqual(listStatusNotes(rows, now), [
       "last backup 3 min ago: backups/m1/3",
       "last restore drill 3 min ago: drill 3",
       "m1: backup failed: no room",
@@ -111,7 +108,7 @@ describe("status", () => {
       defragmentation: { at: now, said: "m2 defragmented" },
     });
     const row = buildMemberStatusRow(member, { ...outcome, stdout: JSON.stringify(bad) });
-    assert.deepEqual(formatStatusTable([row], now).split("\n").slice(2), [
+    assert.deepEqual(listStatusNotes([row], now), [
       "last backup 3 h ago: backups/m1/180",
       "last restore drill 0 min ago: FAILED: it is not good",
       "m1, 0 min ago: m2 defragmented",

@@ -13,7 +13,6 @@ import type { SshSession } from "../../../../scripts/cli/remote/sshSession.ts";
 import { setClusterSelection } from "../../../../scripts/cli/stack/selection.ts";
 import { findRestorablePeriod } from "../../../../scripts/cli/status/bucket.ts";
 import { queryMemberStatus } from "../../../../scripts/cli/status/members.ts";
-import { confirmByFlag } from "../../../../scripts/operator/shared/confirmation.ts";
 import { CommandRefusedError } from "../../../../scripts/cli/terminal/errors.ts";
 import { buildLossNoticeKey } from "../../../../components/contract/stored/lossNotices.ts";
 import { buildResourceLossKey } from "../../../../components/contract/stored/resourceLosses.ts";
@@ -21,6 +20,7 @@ import { ownerTagKeys } from "../../../../components/contract/names/tags.ts";
 import { buildStateWithOutputs, hostKey, outputs } from "../../../support/operatorStack.ts";
 import { frozen, healthy, noQuorum, stopped } from "../agentAnswers.ts";
 import { capture } from "../capture.ts";
+import { confirmByFlag } from "../confirmation.ts";
 import { member, outcome } from "../outcomes.ts";
 import { production, staging, startShell } from "../twoAccounts.ts";
 

@@ -5,7 +5,6 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
-import { fileURLToPath } from "node:url";
 import { execa } from "execa";
 import {
   buildClusterView,
@@ -22,6 +21,7 @@ import {
 import { scaleDeadline } from "../../../support/deadline.ts";
 import { buildStateWithOutputs, outputs } from "../../../support/operatorStack.ts";
 import { needs } from "../../../support/programs.ts";
+import { shippedCommand } from "../../../support/shippedCommand.ts";
 
 const minute = 60_000;
 const now = Date.UTC(2026, 11, 22, 10, 3, 12);
@@ -285,10 +285,10 @@ describe("the screen", () => {
   });
 });
 
-describe("watch.ts", () => {
+describe("status --watch", () => {
   const folder = mkdtempSync(join(tmpdir(), "etcd-watch-"));
   const file = (name: string): string => join(folder, name);
-  const script = fileURLToPath(new URL("../../../../scripts/operator/watch.ts", import.meta.url));
+  const words = [shippedCommand, "status", "--watch", "--verbose"];
   // m1 answers, and its words are hostile; m2 never says a word.
   const programs = {
     ssh: `for last; do :; done; case "$*" in
@@ -321,7 +321,7 @@ describe("watch.ts", () => {
   const shownHealth = "\\u{1b}[2J\\u{9b}7m healthy\\u{202e}";
 
   test("without a terminal: one line for each change, until Ctrl-C", async () => {
-    const child = execa(process.execPath, [script], { env, reject: false, stdin: "ignore" });
+    const child = execa(process.execPath, words, { env, reject: false, stdin: "ignore" });
     let all = "";
     for await (const line of child) {
       all += `${line}\n`;
@@ -340,7 +340,7 @@ describe("watch.ts", () => {
     needs("script"),
     async () => {
       const typescript = file("typescript");
-      const run = `stty cols 120 rows 30; exec '${process.execPath}' '${script}'`;
+      const run = `stty cols 120 rows 30; exec '${process.execPath}' '${words.join("' '")}'`;
       const child = execa("script", ["--quiet", "--flush", "--return", "-c", run, typescript], {
         env: { ...env, NO_COLOR: "1" },
         reject: false,
