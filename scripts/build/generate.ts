@@ -40,7 +40,7 @@ async function findGoldenTests(): Promise<string[]> {
   return stdout.split("\n");
 }
 
-// Pages come first: golden lists hold their anchors, and the package contains them.
+// Pages come first, because the package contains them.
 const operationsPagePath = join(repositoryRoot, "docs/operations.md");
 writeFileSync(operationsPagePath, withAlarmRunbooks(readFileSync(operationsPagePath, "utf8")));
 writeFileSync(

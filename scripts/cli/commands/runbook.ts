@@ -27,23 +27,12 @@ function listRunbookPages(): string[] {
   ];
 }
 
-/**
- * Sections outside the operators' pages that stay printable, because earlier releases printed them.
- */
-const legacyRunbookSections: Readonly<Record<string, string>> = {
-  "rehearsals.md": "try-it-in-the-lab",
-  "internals/invariants.md": "crash-points",
-  "reference/measurements.md": "a-restore-by-an-operator",
-};
-
 /** A heading and the text below it. */
 export interface ManualSection {
   /** The page's path, relative to the manual's folder. */
   readonly page: string;
   /** The heading's anchor; for an alarm's runbook, that is the alarm's name. */
   readonly name: string;
-  /** The section's anchors in earlier releases, each an `<a id>` on a line of its own. */
-  readonly aliases: readonly string[];
   readonly isAlarm: boolean;
   /** A runbook's one-line summary: an alarm's first sentence, or `<!-- summary: … -->`. */
   readonly summary: string | undefined;
@@ -61,7 +50,6 @@ function parsePageSections(page: string): ManualSection[] {
         .toLowerCase()
         .replace(/[^a-z0-9 -]/g, "")
         .replaceAll(" ", "-"),
-      aliases: [...text.matchAll(/^<a id="([^"]+)"><\/a>$/gm)].map(([, id = ""]) => id),
       isAlarm: level === "####",
       summary: (level === "####"
         ? /^[^#<\n].*?(?=\.( |$))/m
@@ -76,10 +64,7 @@ function parsePageSections(page: string): ManualSection[] {
 }
 
 export function loadManualSections(): ManualSection[] {
-  const former = Object.entries(legacyRunbookSections).flatMap(([page, wanted]) =>
-    parsePageSections(page).filter(({ name }) => name === wanted),
-  );
-  return [...listRunbookPages().flatMap(parsePageSections), ...former];
+  return listRunbookPages().flatMap(parsePageSections);
 }
 
 /** Turns a Markdown link into a command, a file path or a URL; undefined if it is not installed. */
@@ -94,7 +79,7 @@ function resolveManualLink(
   const ofPage = all.filter((each) => each.page === page);
   // A link to a whole page becomes a `runbook` command only if the page has a single section.
   const target =
-    anchor === undefined && ofPage.length === 1 && listRunbookPages().includes(page)
+    anchor === undefined && ofPage.length === 1
       ? ofPage[0]
       : ofPage.find(({ name }) => name === anchor);
   if (target !== undefined && findManualSection(target.name, all) === target) {
@@ -128,7 +113,6 @@ export function findManualSection(
     .replace(/-m\d$/, "");
   return (
     all.find(({ name }) => name === wanted) ??
-    all.find(({ aliases }) => aliases.includes(wanted)) ??
     all.find(({ name, isAlarm }) => isAlarm && wanted.endsWith(`-${name}`))
   );
 }

@@ -1,7 +1,7 @@
 /**
- * Tests sshd's settings on members and bastion. `pulumi up` and the scripts connect to all members
- * at once, and by default sshd starts to drop connections when more than ten have not logged in
- * yet.
+ * Tests sshd's settings on members and bastion. `pulumi up` and `etcd-cluster` connect to all
+ * members at once, and by default sshd starts to drop connections when more than ten have not
+ * logged in yet.
  */
 
 import assert from "node:assert/strict";

@@ -1,19 +1,17 @@
-/** Lists make's targets and variables, and the scripts' flags and JSON fields, by running them. */
+/** Lists the fields of the JSON that `etcd-cluster` prints, by running it. */
 
 import { spawnSync, type SpawnSyncReturns } from "node:child_process";
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 
+import { exitCodes } from "../../../scripts/cli/terminal/output.ts";
 import { scaleDeadline } from "../../support/deadline.ts";
 import { buildStateWithOutputs } from "../../support/operatorStack.ts";
-import { filesMatching, root } from "../docs/files.ts";
+import { root } from "../docs/files.ts";
 
-/**
- * Runs a program in the checkout, without credentials for AWS and without the variables of the make
- * that runs the tests.
- */
-function run(file: string, args: readonly string[], path: string): SpawnSyncReturns<string> {
+/** Runs `etcd-cluster` from its sources, without credentials for AWS. */
+function runCli(words: readonly string[], path: string): SpawnSyncReturns<string> {
   const env = {
     PATH: path,
     NODE_COMPILE_CACHE: process.env["NODE_COMPILE_CACHE"],
@@ -21,7 +19,7 @@ function run(file: string, args: readonly string[], path: string): SpawnSyncRetu
     AWS_SHARED_CREDENTIALS_FILE: "/dev/null",
     AWS_CONFIG_FILE: "/dev/null",
   };
-  return spawnSync(file, args, {
+  return spawnSync(process.execPath, ["scripts/cli/main/main.ts", ...words], {
     cwd: root,
     env,
     encoding: "utf8",
@@ -29,48 +27,8 @@ function run(file: string, args: readonly string[], path: string): SpawnSyncRetu
   });
 }
 
-const make = (...args: string[]): SpawnSyncReturns<string> =>
-  run("make", args, process.env["PATH"] ?? "");
-
-const found = (text: string, pattern: RegExp): string[] => text.match(pattern) ?? [];
-
-/** The targets that `make help` names, which make has to accept. */
-export function makeTargets(): string[] {
-  const named = found(make("help").stdout, /(?<=^ +make )[a-z-]*[a-z](?= )|\btest-[a-z]+/gm);
-  const { status, stderr } = make("-n", ...named);
-  if (status !== 0) throw new Error(`make refuses a target of its own help: ${stderr}`);
-  return named.map((each) => `make ${each}`);
-}
-
 /**
- * The variables that the code reads, of those that are documented for make or among the `known`
- * lines.
- */
-export function makeVariables(known: readonly string[]): string[] {
-  const read = (path: string): string => readFileSync(join(root, path), "utf8");
-  const pages = filesMatching("*.md").map(read).join("\n");
-  const lines = [make("help").stdout, ...found(pages, /\bmake [a-z].*/g), ...known].join("\n");
-  const code = filesMatching("*.ts", "*.sh", "Makefile", ":!test/unit").map(read).join("\n");
-  return [...new Set(found(lines, /\b[A-Z][A-Z_]+(?==)/g))]
-    .filter((name) => !/^(AWS|PULUMI|ETCDCTL)_/.test(name))
-    .filter((name) => new RegExp(`"${name}"|env\\.${name}\\b|\\$\\{?${name}\\b`).test(code))
-    .map((name) => `make ${name}=`);
-}
-
-/**
- * The scripts' paths and the flags of their synopses, which they have to accept in that form.
- * Nothing for a file that is no command.
- */
-export function scriptFlags(scripts: readonly string[]): string[] {
-  const args = [join(import.meta.dirname, "askScripts.ts"), ...scripts];
-  // With an empty PATH, a script that overlooks --help finds neither Pulumi nor ssh.
-  const { status, stdout, stderr } = run(process.execPath, args, "/nonexistent");
-  if (status !== 0) throw new Error(stderr);
-  return JSON.parse(stdout) as string[];
-}
-
-/**
- * The JSON that a script prints, if Pulumi gives these outputs and each member's agent these
+ * The JSON that a command prints, if Pulumi gives these outputs and each member's agent these
  * answers.
  */
 export function printedJson(
@@ -93,8 +51,10 @@ export function printedJson(
     for (const [name, script] of Object.entries(programs)) {
       writeFileSync(join(folder, name), `#!/bin/sh\n${script}\n`, { mode: 0o755 });
     }
-    const { status, stdout, stderr } = run(process.execPath, command, `${folder}:/usr/bin:/bin`);
-    if (status !== 0) throw new Error(`${command.join(" ")}: ${stderr}`);
+    const { status, stdout, stderr } = runCli(command, `${folder}:/usr/bin:/bin`);
+    if (status !== exitCodes.ok && status !== exitCodes.unhealthy) {
+      throw new Error(`${command.join(" ")}: ${stderr}`);
+    }
     return JSON.parse(stdout);
   } finally {
     rmSync(folder, { recursive: true });

@@ -17,7 +17,7 @@ afterAll(() => {
 
 test.each([
   ["disappears", ["a: string"]],
-  ["changes its type", ["a: string", "c: Output<number>"]],
+  ["changes", ["a: string", "c: Output<number>"]],
 ])("a line that %s fails, also during an update", (_, lines) => {
   for (const update of [false, true]) {
     expect(() => {

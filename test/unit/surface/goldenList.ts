@@ -1,6 +1,13 @@
-/** Compares a list with a golden one that may only grow. */
+/** Compares lists with the golden ones of the public surface. */
 
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
+
+import { expectGolden } from "../../support/golden.ts";
+
+/** Fails if the lines, sorted and without duplicates, differ from `golden/<name>.txt`. */
+export function expectGoldenList(name: string, lines: readonly string[]): void {
+  expectGolden(import.meta.dirname, `${name}.txt`, `${[...new Set(lines)].sort().join("\n")}\n`);
+}
 
 /** The lines of a golden list; none if there is no such file. */
 export function linesOf(path: string): string[] {
@@ -21,7 +28,7 @@ export function assertOnlyGrows(
   const gone = golden.filter((line) => !actual.includes(line)).map((line) => `- ${line}`);
   const added = actual.filter((line) => !golden.includes(line)).map((line) => `+ ${line}`);
   if (gone.length > 0) {
-    const rule = `${path}: what users rely on is gone or has changed. Keep it beside its successor (docs/upgrades.md, "This project")`;
+    const rule = `${path}: a line is gone or has changed, and Pulumi deletes a resource whose URN disappears`;
     throw new Error([rule, ...gone, ...added].join("\n"));
   }
   if (added.length === 0) return;

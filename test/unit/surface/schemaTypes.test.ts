@@ -1,10 +1,10 @@
-/** Tests that the SDKs which Pulumi generates from `schema.json` keep their types. */
+/** Compares the types in `schema.json`, from which Pulumi generates SDKs, with their snapshot. */
 
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 
 import { root } from "../docs/files.ts";
-import { assertOnlyGrows } from "./goldenList.ts";
+import { expectGoldenList } from "./goldenList.ts";
 
 interface Field {
   readonly type?: string;
@@ -36,7 +36,7 @@ function listFields(owner: string, fields: Owner["properties"], required: string
   );
 }
 
-test("the fields of the schema keep their type, and stay plain or required", () => {
+test("the schema's fields, their types, and which are plain or required", () => {
   const { resources, types } = JSON.parse(
     readFileSync(join(root, "components/schema.json"), "utf8"),
   ) as Record<"resources" | "types", Record<string, Owner>>;
@@ -44,5 +44,5 @@ test("the fields of the schema keep their type, and stay plain or required", () 
     ...listFields(dropPrefix(token), owner.properties, owner.required),
     ...listFields(`${dropPrefix(token)}(2)`, owner.inputProperties, owner.requiredInputs),
   ]);
-  assertOnlyGrows(join(import.meta.dirname, "golden/schema.txt"), lines);
+  expectGoldenList("schema", lines);
 });

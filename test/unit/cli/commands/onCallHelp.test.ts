@@ -20,10 +20,7 @@ test("the list has only runbooks, each with a description, in 80 columns", () =>
     /^ {2}no-space\n {6}etcd has raised its NOSPACE alarm and accepts no writes$/m,
   );
   assert.match(list, /^ {2}grow\n {6}Add members$/m);
-  assert.doesNotMatch(
-    list,
-    /^ {2}(glossary|crash-points|operations)$|^.{81}|^ {2}\S+$(?!\n {6}\S)/m,
-  );
+  assert.doesNotMatch(list, /^ {2}(glossary|operations)$|^.{81}|^ {2}\S+$(?!\n {6}\S)/m);
   const unlisted = all.filter(
     ({ page, text, summary }) => page.startsWith("runbooks/") && text.startsWith("## ") && !summary,
   );
