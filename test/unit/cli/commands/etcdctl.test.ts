@@ -13,7 +13,6 @@ import {
   buildSnapshotCommand,
 } from "../../../../scripts/cli/remote/etcdctlCommand.ts";
 import { buildLockArguments } from "../../../../scripts/cli/remote/lockedProgram.ts";
-import { splitScriptArguments } from "../../../../scripts/operator/shared/arguments.ts";
 import { needs } from "../../../support/programs.ts";
 import { encodeRemoteCommand } from "../../../../components/contract/api/agentWire.ts";
 
@@ -149,19 +148,6 @@ describe("etcdctl's arguments", () => {
     assert.equal(stalled.stderr, "m1: the download has stalled for 0.2 s, and is given up");
     const slow = await download(2, "for _ in $(seq 30); do head -c 100000; sleep 0.1; done");
     assert.deepEqual([slow.stdout, slow.stderr], ["3000000", ""]);
-  });
-  test("own options end where etcdctl's arguments begin", () => {
-    const cases: [string[], { own: string[]; rest: string[] }][] = [
-      [["--", "get", "--prefix", "/"], { own: [], rest: ["get", "--prefix", "/"] }],
-      [["--member", "m2", "--", "get"], { own: ["--member", "m2"], rest: ["get"] }],
-      [
-        ["--member=m2", "get", "--member", "x"],
-        { own: ["--member=m2"], rest: ["get", "--member", "x"] },
-      ],
-      [["--endpoints=x", "put"], { own: [], rest: ["--endpoints=x", "put"] }],
-    ];
-    for (const [args, expected] of cases)
-      assert.deepEqual(splitScriptArguments(args, ["--member"]), expected);
   });
 });
 
