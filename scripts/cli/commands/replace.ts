@@ -4,7 +4,7 @@ import { identifyCaller } from "../aws/credentials.ts";
 import type { SshSession } from "../remote/sshSession.ts";
 import { callAgentVerify } from "../remote/verification.ts";
 import { getClusterName, requireMember, type StackMember } from "../stack/outputs.ts";
-import { describeMemberCondition } from "../status/advice.ts";
+import { describeMemberCondition } from "../status/memberConditions.ts";
 import {
   chooseReplacementMethod,
   diagnoseCluster,

@@ -3,11 +3,8 @@
 import { signInEarlyForMfa } from "../aws/credentials.ts";
 import { getClusterName, readStackOutputs } from "../stack/outputs.ts";
 import { getTargetCluster, describeTargetCluster } from "../stack/target.ts";
-import {
-  describeMemberCondition,
-  listSuggestedCommands,
-  summarizeClusterHealth,
-} from "../status/advice.ts";
+import { listSuggestedCommands, summarizeClusterHealth } from "../status/advice.ts";
+import { describeMemberCondition } from "../status/memberConditions.ts";
 import { findNextCertificateExpiry } from "../status/certificates.ts";
 import { diagnoseCluster } from "../status/diagnosis.ts";
 import { gatherStatusesBySshOrMetrics } from "../status/examine.ts";

@@ -22,7 +22,8 @@ import {
   type WatchedCluster,
 } from "../status/screen.ts";
 import { colourByHealth } from "../terminal/output.ts";
-import { describeMemberCondition, listSuggestedCommands } from "../status/advice.ts";
+import { listSuggestedCommands } from "../status/advice.ts";
+import { describeMemberCondition } from "../status/memberConditions.ts";
 import { diagnoseCluster } from "../status/diagnosis.ts";
 import { listMembershipNotes } from "../status/quorum.ts";
 import { openCluster } from "../remote/openCluster.ts";

@@ -1,4 +1,4 @@
-/** Turns a cluster's diagnosis into text, and suggests the next commands to run. */
+/** Summarizes a cluster's diagnosis, and suggests the next commands to run. */
 
 import { isOnlyMovedOut } from "../../../components/contract/api/moveAlarm.ts";
 import { formatCliCommand, formatPulumiCommand } from "../stack/suggestedCommands.ts";
@@ -14,6 +14,7 @@ import {
   type ClusterHealthVerdict,
   type ClusterWarning,
 } from "./diagnosis.ts";
+import { agentWaitLabels } from "./memberConditions.ts";
 
 /** A command to suggest to the operator, and the reason for it. */
 export interface SuggestedCommand {
@@ -46,88 +47,6 @@ const suggestCrashRunbook = (): SuggestedCommand =>
 
 /** `status` suggests a renewal when a certificate expires within this many days. */
 const certificateWarningDays = 10;
-
-const memberConditionLabels: Readonly<Record<MemberCondition, string>> = {
-  corrupt: "CORRUPT alarm",
-  databaseFull: "database is full",
-  fenced: "fenced",
-  noMachine: "no machine",
-  volumeHangs: "its volume hangs",
-  certificateExpired: "certificate has expired",
-  diskFull: "its volume is full",
-  refuses: "refuses to start",
-  outOfMemory: "out of memory",
-  badEntry: "crashes on an entry",
-  crashing: "etcd keeps crashing",
-  frozen: "etcd is frozen",
-  connectionLimit: "too many connections",
-  clientsBlocked: "clients blocked",
-  defragmenting: "defragmenting",
-  booting: "booting",
-  noSsh: "no SSH",
-  agentSlow: "its agent is slow",
-  agentFails: "its agent is failing",
-  noMetrics: "sends no metrics",
-  unknown: "not known",
-  waiting: "waiting",
-  etcdDown: "etcd is down",
-  starting: "starting",
-  catchingUp: "catching up",
-  cutOff: "cannot reach its peers",
-  noQuorum: "no quorum",
-  unhealthy: "not healthy",
-  healthy: "healthy",
-};
-
-/** For each wait of an agent: its label, and how it ends. Without `endsBy`, see the runbook. */
-const agentWaitLabels = new Map<string, readonly [words: string, endsBy?: "itself" | "restore"]>([
-  ["volume", ["waiting for its volume", "itself"]],
-  ["record", ["needs the cluster record"]],
-  ["etcdWithoutRecord", ["needs the cluster record"]],
-  ["quorum", ["no quorum"]],
-  ["network", ["cannot reach its peers"]],
-  ["rollCall", ["in a roll call", "itself"]],
-  ["caughtUp", ["catching up", "itself"]],
-  ["starting", ["starting", "itself"]],
-  ["roster", ["not added yet"]],
-  ["leaving", ["being removed"]],
-  ["nextMachine", ["being replaced", "itself"]],
-  ["damaged", ["data is damaged"]],
-  ["operator", ["waiting for an operator", "restore"]],
-  ["survivor", ["waiting (survivor)", "restore"]],
-  ["replayDiffers", ["the replay differs", "restore"]],
-  ["noSource", ["waiting (noSource)", "restore"]],
-]);
-
-/** A member's state in a few words. */
-export function describeMemberCondition({
-  cause,
-  row: { agent, machineState, isAgentStopped, isRootDiskFull },
-}: MemberDiagnosis): string {
-  const wait = agent?.wait ?? "";
-  if (cause === "healthy" && isAgentStopped === true) return "its agent is stopped";
-  if (cause === "healthy" && isRootDiskFull === true) return "root disk is full";
-  if (cause === "waiting") return agentWaitLabels.get(wait)?.[0] ?? `waiting (${wait})`;
-  if (cause !== "noSsh" || machineState === undefined) return memberConditionLabels[cause];
-  return `no SSH, ${machineState === "shutting-down" ? "terminating" : `machine ${machineState}`}`;
-}
-
-/** A sentence about the cause, from the agent or AWS, if there is one. */
-export function explainMemberCondition({ cause, row }: MemberDiagnosis): string | undefined {
-  if (row.deletedResource !== undefined) return `its ${row.deletedResource} was deleted`;
-  if (cause === "booting") return `its boot is waiting: ${row.boot ?? ""}`;
-  if (cause === "noMachine" || cause === "agentSlow" || cause === "unknown") return row.health;
-  if (row.etcdFailure !== undefined) return `etcd cannot be executed: ${row.etcdFailure}`;
-  if (row.crashLoop !== undefined && cause !== "waiting" && cause !== "refuses")
-    return `etcd keeps crashing: ${row.crashLoop.cause}`;
-  if (row.isAgentStopped === true) return undefined;
-  if (cause === "agentFails") return row.agent?.reason ?? row.health;
-  // In these states the agent reports only a missing quorum, which would mislead the operator.
-  const isMisleading = ["healthy", "frozen", "defragmenting", "etcdDown", "outOfMemory"].includes(
-    cause,
-  );
-  return isMisleading ? undefined : row.agent?.reason;
-}
 
 /** @param boot the last line of boot.sh, which reports a failed download as `KEY: STATUS` */
 function suggestBootCommands(member: string, boot = ""): SuggestedCommand[] {

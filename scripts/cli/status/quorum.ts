@@ -1,6 +1,6 @@
 /** Describes a cluster's quorum, as it is and as a plan leaves it. */
 
-import { describeMemberCondition } from "./advice.ts";
+import { describeMemberCondition } from "./memberConditions.ts";
 import { countVotes, isInQuorum, isMajority, type ClusterDiagnosis } from "./diagnosis.ts";
 import { hasEverStarted, type ClusterMembership } from "./membership.ts";
 

@@ -2,11 +2,8 @@
 
 import { adviceAfterRecovery } from "../terminal/advice.ts";
 import { formatTimeAgo, formatByteSize, formatTable } from "../terminal/table.ts";
-import {
-  describeMemberCondition,
-  explainMemberCondition,
-  type SuggestedCommand,
-} from "./advice.ts";
+import type { SuggestedCommand } from "./advice.ts";
+import { describeMemberCondition, explainMemberCondition } from "./memberConditions.ts";
 import type { BackupBucketStatus } from "./bucket.ts";
 import { describeReplacedCertificates, formatCertificateExpiry } from "./certificates.ts";
 import type {
