@@ -16,7 +16,7 @@ import { MalformedDatabase } from "../adapters/datadir/bbolt.ts";
 import { checkDatabase, readDatabase } from "../adapters/datadir/database.ts";
 import { mergeDatabases } from "../adapters/datadir/mergedDatabase.ts";
 import { appendSnapshotHash, verifySnapshotHash } from "../adapters/datadir/snapshotFile.ts";
-import { MalformedProtobuf } from "../adapters/datadir/wal/protobuf.ts";
+import { MalformedProtobuf } from "../adapters/datadir/wal/wireFormat.ts";
 import { saveSnapshot } from "../adapters/etcd/snapshot.ts";
 import { loadApprovedState, loadMachineIdentity } from "../adapters/machine/desiredState.ts";
 import { getQuotaBytes } from "../adapters/machine/etcdEnvironment.ts";

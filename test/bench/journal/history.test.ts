@@ -16,7 +16,7 @@ import { it } from "node:test";
 import { buildSync } from "esbuild";
 import { lowPriorityNodeOption } from "../../../components/contract/api/agentApi.ts";
 import { encodeWalFrame } from "../../../scripts/agent/adapters/datadir/wal/frame.ts";
-import { encodeVarintFields } from "../../../scripts/agent/adapters/datadir/wal/protobuf.ts";
+import { encodeVarintFields } from "../../../scripts/agent/adapters/datadir/wal/wireFormat.ts";
 import { recoverFromArchive } from "../../../scripts/agent/archive/replay.ts";
 import { buildArchiveKey } from "../../../scripts/agent/cluster/archiveKey.ts";
 import type { BackupInfo } from "../../../scripts/agent/cluster/backupKey.ts";

@@ -10,7 +10,7 @@ import { encodeWalFrame } from "../../../scripts/agent/adapters/datadir/wal/fram
 import {
   encodeVarint,
   encodeVarintFields,
-} from "../../../scripts/agent/adapters/datadir/wal/protobuf.ts";
+} from "../../../scripts/agent/adapters/datadir/wal/wireFormat.ts";
 import type { ArchiveUploadOptions } from "../../../scripts/agent/archive/upload.ts";
 import {
   type LogArchiveObject,

@@ -7,7 +7,7 @@ import { isErrno } from "../os/files.ts";
 import { BboltReader, MalformedDatabase } from "./bbolt.ts";
 import { readDatabase, parseRevisionKey } from "./database.ts";
 import { parseKeyValue, tombstoneKeyBytes } from "./revisions.ts";
-import { MalformedProtobuf } from "./wal/protobuf.ts";
+import { MalformedProtobuf } from "./wal/wireFormat.ts";
 
 /** Reads a database's compacted and current revision; both are 0 if the database is malformed. */
 export async function readRevisionRange(file: string): Promise<RevisionRange> {

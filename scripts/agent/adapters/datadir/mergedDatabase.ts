@@ -17,7 +17,7 @@ import { BboltReader, MalformedDatabase, readBucketItems } from "./bbolt.ts";
 import { writeBboltDatabase, type BboltKeyValue, type SortedKeyValues } from "./bboltWriter.ts";
 import { readDatabase, parseRevisionKey } from "./database.ts";
 import { parseKeyValue, tombstoneKeyBytes } from "./revisions.ts";
-import { encodeVarintFields, readVarintFields } from "./wal/protobuf.ts";
+import { encodeVarintFields, readVarintFields } from "./wal/wireFormat.ts";
 
 /** These meta keys refer to revisions of this cluster that the merged database does not have. */
 const compactionMetaKeys: readonly string[] = ["finishedCompactRev", "scheduledCompactRev"];

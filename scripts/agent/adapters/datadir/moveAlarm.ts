@@ -3,7 +3,7 @@
 import { moveAlarmMemberId } from "../../../../components/contract/api/moveAlarm.ts";
 import { BboltReader, readBucketItems } from "./bbolt.ts";
 import type { BboltKeyValue } from "./bboltWriter.ts";
-import { readVarintFields } from "./wal/protobuf.ts";
+import { readVarintFields } from "./wal/wireFormat.ts";
 
 /** The key of an alarm is an `etcdserverpb.AlarmMember`, whose first field is the member's id. */
 export const isMoveAlarmItem = ({ key }: BboltKeyValue): boolean =>

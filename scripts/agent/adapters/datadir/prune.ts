@@ -9,7 +9,7 @@ import { BboltReader, type BboltBucket } from "./bbolt.ts";
 import { writeBboltDatabase, type BboltKeyValue, type SortedKeyValues } from "./bboltWriter.ts";
 import { readDatabase } from "./database.ts";
 import { encodeRevisionKey, parseKeyValue, tombstoneKeyBytes } from "./revisions.ts";
-import { ProtobufCursor } from "./wal/protobuf.ts";
+import { ProtobufCursor } from "./wal/wireFormat.ts";
 
 /** Limits the memory for keys whose old revisions are dropped. Further keys keep theirs. */
 const maxSupersededBytes = 32 * 2 ** 20;

@@ -5,7 +5,7 @@ import type { StoredKeyChange, RevisionChanges } from "../../cluster/keyHistory.
 import { BboltReader, type BboltBucket } from "./bbolt.ts";
 import { writeBboltDatabase, type BboltKeyValue } from "./bboltWriter.ts";
 import { parseRevisionKey, readCompaction } from "./database.ts";
-import { emptyBuffer, ProtobufReader } from "./wal/protobuf.ts";
+import { emptyBuffer, ProtobufReader } from "./wal/wireFormat.ts";
 import { crc32c } from "./wal/crc32c.ts";
 import type { AgentResponse } from "../../../../components/contract/api/agentApi.ts";
 import { keysResponseLimits } from "../../../../components/contract/api/pastKeys.ts";

@@ -5,10 +5,8 @@ import {
   parseChunkEntries,
 } from "../../../../scripts/agent/adapters/datadir/wal/entries.ts";
 import { WalFrameBuffer } from "../../../../scripts/agent/adapters/datadir/wal/frame.ts";
-import {
-  walRecordTypes,
-  encodeVarint,
-} from "../../../../scripts/agent/adapters/datadir/wal/protobuf.ts";
+import { walRecordTypes } from "../../../../scripts/agent/adapters/datadir/wal/protobuf.ts";
+import { encodeVarint } from "../../../../scripts/agent/adapters/datadir/wal/wireFormat.ts";
 import {
   LogChunkPacker,
   addHashAndCommitTime,

@@ -6,15 +6,8 @@ import { describeError } from "../../os/log.ts";
 import { WalTailReader } from "./follow.ts";
 import { WalFrameBuffer } from "./frame.ts";
 import { PlainEntry } from "./plainEntry.ts";
-import {
-  encodeVarint,
-  parseRaftEntry,
-  ProtobufCursor,
-  readVarintFields,
-  walRecordTypes,
-  type RaftEntry,
-  type WalRecord,
-} from "./protobuf.ts";
+import { parseRaftEntry, walRecordTypes, type RaftEntry, type WalRecord } from "./protobuf.ts";
+import { encodeVarint, ProtobufCursor, readVarintFields } from "./wireFormat.ts";
 import { parseFrameSize } from "./reader.ts";
 import { verifyWalRecord } from "./records.ts";
 import { WalSummary } from "./summary.ts";

@@ -4,7 +4,8 @@ import { open, type FileHandle } from "node:fs/promises";
 import { join } from "node:path";
 
 import { crc32c } from "./crc32c.ts";
-import { ProtobufCursor, walRecordTypes, type WalRecord } from "./protobuf.ts";
+import { walRecordTypes, type WalRecord } from "./protobuf.ts";
+import { ProtobufCursor } from "./wireFormat.ts";
 import { parseFrameSize, type WalFrameSize } from "./reader.ts";
 import { verifyWalRecord, maxWalRecordBytes, listWalSegments } from "./records.ts";
 

@@ -4,7 +4,8 @@
  */
 
 import { crc32c } from "./crc32c.ts";
-import { raftEntryTypes, walRecordTypes, type ProtobufCursor, type RaftEntry } from "./protobuf.ts";
+import { raftEntryTypes, walRecordTypes, type RaftEntry } from "./protobuf.ts";
+import type { ProtobufCursor } from "./wireFormat.ts";
 
 /** A request's entry that makes the views on its bytes on demand. */
 export class PlainEntry implements RaftEntry {

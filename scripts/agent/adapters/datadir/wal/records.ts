@@ -9,7 +9,8 @@ import { join } from "node:path";
 
 import { crc32c } from "./crc32c.ts";
 import { describeError } from "../../os/log.ts";
-import { MalformedProtobuf, parseWalRecord, walRecordTypes, type WalRecord } from "./protobuf.ts";
+import { parseWalRecord, walRecordTypes, type WalRecord } from "./protobuf.ts";
+import { MalformedProtobuf } from "./wireFormat.ts";
 import { classifySegmentEnd, type SegmentEnding } from "./tail.ts";
 import { parseFrameSize, BufferedSegmentReader } from "./reader.ts";
 

@@ -6,14 +6,13 @@
 import type { KeyOperation } from "../../../cluster/keyHistory.ts";
 import { crc32c } from "./crc32c.ts";
 import type { RawRaftEntry } from "./entries.ts";
+import { raftEntryTypes, type RaftEntry } from "./protobuf.ts";
 import {
   emptyBuffer,
-  raftEntryTypes,
   MalformedProtobuf,
   encodeVarintFields,
   ProtobufReader,
-  type RaftEntry,
-} from "./protobuf.ts";
+} from "./wireFormat.ts";
 
 /** The request in a raft entry. */
 export interface RaftEntryRequest {

@@ -4,7 +4,8 @@
  * would silently drop complete records after a changed length: that is damage.
  */
 
-import { MalformedProtobuf, parseWalRecord, walRecordTypes } from "./protobuf.ts";
+import { parseWalRecord, walRecordTypes } from "./protobuf.ts";
+import { MalformedProtobuf } from "./wireFormat.ts";
 import { parseFrameSize, type BufferedSegmentReader } from "./reader.ts";
 
 /** How a segment ends: cleanly, in an unfinished write, or damaged. */

@@ -14,7 +14,8 @@ import { buildV2Store } from "../v2Store.ts";
 import { crc32c } from "./crc32c.ts";
 import { WalFrameBuffer } from "./frame.ts";
 import { getWalFolder } from "./log.ts";
-import { encodeHardState, encodeWalMetadata, walRecordTypes, encodeVarint } from "./protobuf.ts";
+import { encodeHardState, encodeWalMetadata, walRecordTypes } from "./protobuf.ts";
+import { encodeVarint } from "./wireFormat.ts";
 
 interface EncodedRaftEntry {
   readonly term: bigint;
