@@ -7,7 +7,8 @@ import { readPreviousOutputs } from "../engine/lastRun.ts";
 import { withholdUntil } from "../engine/order.ts";
 import { isRenewOnly, renewOnlyVariable } from "../plan/changes/settingChanges.ts";
 import { describeSshNeed } from "../plan/changes/sshNeed.ts";
-import type { MemberMachine, SharedMachineArgs } from "./memberMachine.ts";
+import type { MemberMachine } from "./memberMachine.ts";
+import type { SharedMachineArgs } from "./memberMachineArgs.ts";
 
 /**
  * Returns the run's attempt, which every command waits for, once Pulumi has the warning: a failed
