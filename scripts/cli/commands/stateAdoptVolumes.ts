@@ -12,7 +12,8 @@ import {
   type PulumiStateResource,
 } from "../stack/deployment.ts";
 import { readClusterNameTag } from "../aws/fencing.ts";
-import { parseAgentAnswer, SshSession } from "../remote/sshSession.ts";
+import { SshSession } from "../remote/sshSession.ts";
+import { parseAgentAnswer, sendAgentCommand } from "../remote/agentCalls.ts";
 import {
   parseStackOutputs,
   type ClusterStackOutputs,
@@ -27,7 +28,6 @@ import { deriveOutputsFromState, type ClusterStateResources } from "../stack/sta
 import { exitCodes } from "../terminal/output.ts";
 import type { OperatorConfirmation } from "../stack/confirmation.ts";
 import { getAwsClientConfig } from "../aws/credentials.ts";
-import { sendAgentCommand } from "../remote/agentCalls.ts";
 
 const reportedVolumeSchema = z.object({
   volumeId: statusResponseSchema.shape.volumeId.unwrap().regex(/^vol-[0-9a-f]{8,17}$/),

@@ -22,7 +22,7 @@ import {
   parseUnsanitizedJson,
 } from "../terminal/untrustedText.ts";
 import { exitCodes, printProgress } from "../terminal/output.ts";
-import { parseAgentAnswer, type SshSession, type RemoteCommandResult } from "./sshSession.ts";
+import { explainRemoteFailure, type SshSession, type RemoteCommandResult } from "./sshSession.ts";
 import { verboseLinePrefix } from "../../../components/contract/stored/events.ts";
 import { bucketKeys } from "../../../components/contract/names/storage.ts";
 import { progressReporter } from "../terminal/progress.ts";
@@ -119,6 +119,20 @@ export async function sendAgentCommand<Name extends AgentCommandName>(
   return progressReporter.during(describeTask, async () =>
     session.run(member, encodeRemoteCommand(argv, { root: true }), seconds, onOutput),
   );
+}
+
+/** Returns the agent's parsed JSON output, or a one-line error message. */
+export function parseAgentAnswer<T extends object>(
+  outcome: RemoteCommandResult,
+  schema: z.ZodType<T>,
+  parse: typeof parseSanitizedJson = parseSanitizedJson,
+): T | string {
+  if (outcome.code !== 0 || outcome.timedOut) return explainRemoteFailure(outcome);
+  try {
+    return parse(schema, outcome.stdout);
+  } catch {
+    return `the agent's output cannot be read: ${sanitizeToOneLine(outcome.stdout.slice(0, 200))}`;
+  }
 }
 
 /** Runs a command of a member's agent. Throws `AgentCallError` or `AgentTooOldError`. */

@@ -11,13 +11,8 @@ import { join } from "node:path";
 import type { Readable } from "node:stream";
 import { text as readText } from "node:stream/consumers";
 import { execa as execaAsIs, type Options } from "execa";
-import type { z } from "zod";
 import { agentBinaryPath } from "../../../components/contract/names/machinePaths.ts";
-import {
-  sanitizeToOneLine,
-  parseSanitizedJson,
-  createEscapingTransform,
-} from "../terminal/untrustedText.ts";
+import { sanitizeToOneLine, createEscapingTransform } from "../terminal/untrustedText.ts";
 import { CommandRefusedError, UsageError } from "../terminal/errors.ts";
 import { hasSshAccess, requireMember, type ClusterStackOutputs } from "../stack/outputs.ts";
 import { commandContext } from "../stack/context.ts";
@@ -379,20 +374,6 @@ export class SshSession {
       answers.push(`${host}: ${explainRemoteFailure(outcome)}`);
     }
     throw new Error(`no machine can be reached by SSH:\n  ${answers.join("\n  ")}`);
-  }
-}
-
-/** Returns the agent's parsed JSON output, or a one-line error message. */
-export function parseAgentAnswer<T extends object>(
-  outcome: RemoteCommandResult,
-  schema: z.ZodType<T>,
-  parse: typeof parseSanitizedJson = parseSanitizedJson,
-): T | string {
-  if (outcome.code !== 0 || outcome.timedOut) return explainRemoteFailure(outcome);
-  try {
-    return parse(schema, outcome.stdout);
-  } catch {
-    return `the agent's output cannot be read: ${sanitizeToOneLine(outcome.stdout.slice(0, 200))}`;
   }
 }
 

@@ -4,13 +4,12 @@ import type { z } from "zod";
 import { verifyResponseSchema } from "../../../components/contract/api/agentResponses.ts";
 import { withRetries } from "../../../components/contract/util/retry.ts";
 import {
-  parseAgentAnswer,
   explainRemoteFailure,
   sshFailureExitCode,
   SshSession,
   type RemoteCommandResult,
 } from "./sshSession.ts";
-import { sendAgentCommand } from "./agentCalls.ts";
+import { parseAgentAnswer, sendAgentCommand } from "./agentCalls.ts";
 import { exitCodes, printProgress } from "../terminal/output.ts";
 
 const verifiedMemberSchema = verifyResponseSchema.omit({ name: true, checkedAt: true });

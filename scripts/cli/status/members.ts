@@ -4,17 +4,12 @@ import type { Activity, AutoScalingGroup } from "@aws-sdk/client-auto-scaling";
 import { statusResponseSchema } from "../../../components/contract/api/agentResponses.ts";
 import type { AgentResponse } from "../../../components/contract/api/agentApi.ts";
 import { dataVolumeMountPoint } from "../../../components/contract/names/machinePaths.ts";
-import {
-  parseAgentAnswer,
-  sshFailureExitCode,
-  SshSession,
-  type RemoteCommandResult,
-} from "../remote/sshSession.ts";
+import { sshFailureExitCode, SshSession, type RemoteCommandResult } from "../remote/sshSession.ts";
+import { parseAgentAnswer, sendAgentCommand } from "../remote/agentCalls.ts";
 import type { StackMember } from "../stack/outputs.ts";
 import { formatTimeAgo } from "../terminal/table.ts";
 import { getAwsClientConfig, formatAwsCommand } from "../aws/credentials.ts";
 import type { DeletedResource } from "../aws/deletedResources.ts";
-import { sendAgentCommand } from "../remote/agentCalls.ts";
 
 type AgentStatusAnswer = AgentResponse<"status">;
 
