@@ -1,9 +1,8 @@
 /** Decides when the backups and the log of members that a shrink has removed begin to expire. */
 
 import type { RemovedMembers } from "../../contract/stored/runRecords.ts";
+import { dayMs } from "../../contract/util/dayMs.ts";
 import { listMemberNames } from "../network/layout.ts";
-
-const dayMs = 24 * 3_600_000;
 
 /** What a run knows about the members that are not among the configured ones. */
 export interface MemberRemovals {

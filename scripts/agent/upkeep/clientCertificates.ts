@@ -8,12 +8,12 @@ import {
   parseExpiryMarkers,
   type ExpiryMarker,
 } from "../../../components/contract/stored/expiryMarker.ts";
+import { dayMs } from "../../../components/contract/util/dayMs.ts";
 import type { Bucket } from "../adapters/aws/s3.ts";
 import { describeError, logLine } from "../adapters/os/log.ts";
 
 /** How long the listing is cached; the expiry alarm clears up to this long after a renewal. */
 const expiryCacheTtlMs = 600_000;
-const dayMs = 86_400_000;
 
 let cachedListing: { readonly at: number; readonly markers: ExpiryMarker[] } | undefined;
 

@@ -3,6 +3,7 @@
 import { stat } from "node:fs/promises";
 
 import type { MemberConfig } from "../../../components/contract/stored/memberConfig.ts";
+import { dayMs } from "../../../components/contract/util/dayMs.ts";
 import { readClusterRecord } from "../adapters/aws/recordStore.ts";
 import {
   collectMemberAnswers,
@@ -178,8 +179,6 @@ export async function readTrustedRecord(
   const view = await readClusterRecord(bucket);
   return view.kind === "present" ? view.record : undefined;
 }
-
-const dayMs = 86_400_000;
 
 /** Days until the first certificate expires: this machine's, a CA's or a client's. */
 async function certificateDaysLeft({ bucket }: Machine, now: number): Promise<number | undefined> {

@@ -1,8 +1,7 @@
 /** Decides when the copies of the keys that releases up to 0.5.0 kept for ever may expire. */
 
+import { dayMs } from "../../../../components/contract/util/dayMs.ts";
 import type { DrillTimes } from "./proof.ts";
-
-const dayMs = 24 * 3_600_000;
 
 /** Half the age at which a source may be tagged, so that no generation begins with a tagged one. */
 export const maxPreparedSourceAgeMs = dayMs / 2;

@@ -6,10 +6,9 @@ import {
   backupExpiryTag,
   thinnedBackupTag,
 } from "../../../../components/contract/names/storage.ts";
+import { dayMs } from "../../../../components/contract/util/dayMs.ts";
 import { compareBackupsNewestFirst, type BackupInfo } from "../../cluster/backupKey.ts";
 import { compareLogPositions, logPositionSchema } from "../../cluster/logPosition.ts";
-
-const dayMs = 24 * 3_600_000;
 
 /**
  * The inputs of backup thinning. They are stored, so that the next run tags only backups that have

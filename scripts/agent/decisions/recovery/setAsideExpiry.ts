@@ -4,14 +4,13 @@
  */
 
 import { dataVolumeMountPoint } from "../../../../components/contract/names/machinePaths.ts";
+import { dayMs } from "../../../../components/contract/util/dayMs.ts";
 import type { MemberStatus } from "../../cluster/memberList.ts";
 import type { RestoreEvidence } from "../../cluster/restoreEvidence.ts";
 import type { InspectedSetAsideFolder } from "../../cluster/volumeMarker.ts";
 import { hasCorruptAlarm } from "../consistency/alarms.ts";
 import type { KeyHashComparison } from "../consistency/keyHashes.ts";
 import type { AgentFacts } from "../facts.ts";
-
-const dayMs = 86_400_000;
 
 /** Whether this member's keys equal a majority's, and no member's differ. */
 export function areKeysUndisputed({ alike, mismatch }: KeyHashComparison, id: string): boolean {

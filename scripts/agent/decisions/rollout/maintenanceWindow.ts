@@ -1,9 +1,9 @@
 /** Decides whether the maintenance window is open. */
 
 import type { MaintenanceWindow } from "../../../../components/contract/stored/memberConfig.ts";
+import { dayMs } from "../../../../components/contract/util/dayMs.ts";
 
 const minuteMs = 60_000;
-const dayMs = 86_400_000;
 
 /**
  * When the window opened, in milliseconds since 1970; undefined while it is closed. A cluster
