@@ -6,7 +6,7 @@
 
 import { join } from "node:path";
 
-import { getHttpStatus } from "../../../components/contract/util/httpStatus.ts";
+import { ignoreNotFound } from "../adapters/aws/objectStore.ts";
 import type { Bucket } from "../adapters/aws/s3.ts";
 import { readStoredAuthState } from "../adapters/datadir/authBuckets.ts";
 import { paths } from "../adapters/os/paths.ts";
@@ -40,10 +40,7 @@ export async function markRestoredData(
   const { enabled, roles } = await readStoredAuthState(join(paths.restoring, "member/snap/db"));
   if (!enabled) return markNewData("wasOff");
   if (roles.includes(deriveMarkerRole(clusterUid))) return markNewData("newData");
-  const metadata = await readAccessMetadata(bucket, sourceKey).catch((error: unknown) => {
-    // The data is here already, so a source that is gone since must not keep etcd down.
-    if (getHttpStatus(error) === 404) return {};
-    throw error;
-  });
+  // The data is here already, so a source that is gone since must not keep etcd down.
+  const metadata = (await readAccessMetadata(bucket, sourceKey).catch(ignoreNotFound)) ?? {};
   await markNewData(markerRoleField in metadata ? "wasOff" : "newData");
 }

@@ -7,9 +7,9 @@ import { stat } from "node:fs/promises";
 
 import { z } from "zod";
 
-import { getHttpStatus } from "../../../components/contract/util/httpStatus.ts";
 import { NonRetryableError } from "../../../components/contract/util/retry.ts";
 import { bucketKeys } from "../../../components/contract/names/storage.ts";
+import { ignoreNotFound } from "../adapters/aws/objectStore.ts";
 import { requireClusterRecord } from "../adapters/aws/recordStore.ts";
 import type { Bucket } from "../adapters/aws/s3.ts";
 import { readDatabase } from "../adapters/datadir/database.ts";
@@ -158,11 +158,8 @@ async function isGenerationSource(
     source.rank.index === index;
   if (!hasSameRank) return false;
   if (generation > 1 || key === source.key) return true;
-  const head = await bucket.head(source.key).catch((error: unknown) => {
-    // A source expires some time after its generation has a proven backup.
-    if (getHttpStatus(error) === 404) return undefined;
-    throw error;
-  });
+  // A source expires some time after its generation has a proven backup.
+  const head = await bucket.head(source.key).catch(ignoreNotFound);
   return head?.metadata[importOriginField] === origin;
 }
 

@@ -5,8 +5,8 @@ import {
   bucketKeys,
   keepDaysMetadataField,
 } from "../../../components/contract/names/storage.ts";
-import { getHttpStatus } from "../../../components/contract/util/httpStatus.ts";
 import { toCanonicalJson } from "../../../components/contract/util/canonicalJson.ts";
+import { ignoreNotFound } from "../adapters/aws/objectStore.ts";
 import { writeFileDurably } from "../adapters/os/files.ts";
 import { describeError, logLine } from "../adapters/os/log.ts";
 import { paths } from "../adapters/os/paths.ts";
@@ -44,10 +44,7 @@ export async function updateDrillTimes(
 export async function readKeepDays({
   machine: { bucket, member },
 }: UpkeepObservation): Promise<Pick<UpkeepState, "keepDays">> {
-  const pointer = await bucket.head(bucketKeys.wanted(member)).catch((error: unknown) => {
-    if (getHttpStatus(error) === 404) return undefined;
-    throw error;
-  });
+  const pointer = await bucket.head(bucketKeys.wanted(member)).catch(ignoreNotFound);
   const days = Number(pointer?.metadata[keepDaysMetadataField]);
   return { keepDays: keepDaysSchema.safeParse(days).data };
 }

@@ -34,3 +34,9 @@ export class BadObjectError extends Error {
 export function isNoSuchKey(error: unknown): boolean {
   return getHttpStatus(error) === 404 && error instanceof Error && error.name === "NoSuchKey";
 }
+
+/** Catches the failed HEAD of a missing object, whose 404 has no body and so no error code. */
+export function ignoreNotFound(error: unknown): undefined {
+  if (getHttpStatus(error) === 404) return undefined;
+  throw error;
+}
