@@ -7,7 +7,7 @@ import { profiles, type Profile, type Scenario } from "./scenario.ts";
 
 /**
  * The real decisions (nextAction.ts, quorumLoss.ts, resize.ts, recordChanges.ts) against a
- * simulated world, with the eight invariants of docs/internals/invariants.md checked at every step.
+ * simulated world, with the invariants of docs/internals/invariants.md checked at every step.
  * Without settings the seeds are always the same ones.
  *
  * MODEL_SEED, MODEL_RUNS, MODEL_STEPS: other seeds, more of them, longer ones. MODEL_PROFILE: one
