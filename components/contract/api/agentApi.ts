@@ -140,8 +140,6 @@ export const agentCommands = {
     retriesS3: true,
     optional: {
       copy: backupKeyPattern,
-      "up-to": positiveIntegerPattern,
-      revision: positiveIntegerPattern,
       confirm: /^[a-z][a-z0-9-]{0,23}$/,
       fenced: memberListPattern,
       ...timeoutOption,

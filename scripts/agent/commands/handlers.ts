@@ -84,7 +84,7 @@ function defineRolloutHandler(name: "repair" | "converge" | "bootstrap"): Comman
 
 /** Parses where a point-in-time restore ends; undefined if a whole copy is restored. */
 function parseLogCutoff(
-  options: AgentCommandOptions<"restore"> | AgentCommandOptions<"prepare">,
+  options: AgentCommandOptions<"prepare">,
 ): RestoreCutoff | undefined {
   const { copy, "up-to": upTo, revision } = options;
   if (upTo === undefined && revision === undefined) return undefined;
@@ -131,11 +131,9 @@ export const commandHandlers: Readonly<Record<AgentCommandName, CommandHandler>>
   }),
   restore: defineHandler("restore", async (options) => {
     const limit = Number(options["timeout-seconds"] ?? 120);
-    const cut = parseLogCutoff(options);
     const { runOperatorRestore } = await import("./restore.ts");
     return runOperatorRestore({
       copy: options.copy,
-      cut,
       confirm: options.confirm,
       fenced: options.fenced?.split(",") ?? [],
       timeoutSeconds: limit,
