@@ -17,7 +17,7 @@ import { isBackupTakenBefore } from "../../../components/contract/stored/backupK
 import type { Bucket } from "../adapters/aws/s3.ts";
 import { listBackups } from "../backup/store.ts";
 import type { BackupInfo } from "../cluster/backupKey.ts";
-import { findGaplessLog } from "../cluster/logArchive.ts";
+import { findGaplessLog, type GaplessLog } from "../cluster/logArchive.ts";
 import type { AttributedRevision } from "../cluster/keyHistory.ts";
 import { findEndOfNextUpload, listEntryTimes } from "./commitTimes.ts";
 import { fetchLaterDatabase, type HistoryWorkDir } from "./laterDatabase.ts";
@@ -133,8 +133,8 @@ export async function listKeyChanges(
       async (backup): Promise<RevisionHistory> => {
         restart();
         const window = await listLogWindow(bucket, cluster, backup, end?.rank.index ?? Infinity);
-        const { objects, gap } = findGaplessLog(backup.rank, window.backup.journal);
-        if (objects.length > 0) {
+        const log = findGaplessLog(backup.rank, window.backup.journal);
+        if (log.objects.length > 0 && !breaksOffBefore(since, { backup, log, next: end })) {
           const times = listEntryTimes({ ...window, backups });
           const { index } = times.findLast(({ at }) => at <= periodEnd) ?? backup.rank;
           const upTo = Math.min(window.upTo, findEndOfNextUpload(window.backup, index));
@@ -145,13 +145,12 @@ export async function listKeyChanges(
           const database = await fetchLaterDatabase(sources, needed);
           return readHistory(bucket, needed, workDir, filter, database);
         }
-        const isPartial = window.hasMore || gap !== undefined;
-        const { rank, revision } = backup;
+        const isPartial = window.hasMore || log.gap !== undefined;
         return {
           backup: window.backup,
           revisions: [],
-          lastRevision: revision,
-          end: rank,
+          lastRevision: backup.revision,
+          end: log.end,
           isPartial,
         };
       },
@@ -188,6 +187,20 @@ export async function listKeyChanges(
     missing: mergeAdjacentPeriods(missing),
     ...(until === undefined ? {} : { until }),
   };
+}
+
+/**
+ * Whether a backup's log ends before a time and certainly lacks what followed. Reading it would then
+ * find no change, and leave the same period missing.
+ */
+function breaksOffBefore(
+  since: number,
+  { backup, log, next }: { backup: BackupInfo; log: GaplessLog; next: BackupInfo | undefined },
+): boolean {
+  if (log.objects.some(({ committedAt }) => committedAt >= since)) return false;
+  if (next === undefined) return log.gap !== undefined;
+  // An entry makes at most one revision.
+  return backup.revision + log.end.index - backup.rank.index < next.revision;
 }
 
 /** A new etcd is at revision 1. */

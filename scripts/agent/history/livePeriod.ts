@@ -86,7 +86,7 @@ async function savePeriodDatabase(
 ): Promise<PeriodDatabase | undefined> {
   const { bucket, cluster, backups, workDir, live } = sources;
   const { backup } = window;
-  const { objects, end: listed } = findGaplessLog(backup.rank, backup.journal);
+  const { objects, end: listed, gap } = findGaplessLog(backup.rank, backup.journal);
   const upTo = Math.min(window.upTo, listed.index);
   const earlier = objects.filter(
     ({ rank, committedAt }) => committedAt < since && rank.index <= upTo,
@@ -98,6 +98,8 @@ async function savePeriodDatabase(
     .findLast(({ index }) => index >= upTo);
   const later = objects.filter(({ rank }) => rank.index >= upTo);
   const end = next?.index === upTo ? next : ((await findExactReading(sources, later)) ?? next);
+  // The log would have to confirm all of etcd's revisions.
+  if (end === undefined && gap !== undefined) return undefined;
   const entries = (end?.index ?? workDir.liveReading?.index ?? upTo) - start.index;
   if (entries > replayCostInEntries * (upTo - backup.rank.index)) return undefined;
   workDir.progress?.("reading the revisions of the period");

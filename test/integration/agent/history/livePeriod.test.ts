@@ -231,4 +231,51 @@ await forEachMinor((version) => {
       [[`round-${rounds - 1}`, `round-${rounds}`], 1, []],
     );
   });
+
+  /** Deletes the objects that an action's entries are uploaded in. */
+  const loseLogOf = async (action: () => Promise<unknown>): ReturnType<typeof markTime> => {
+    await markTime();
+    const earlier = new Set(cluster.s3.objects.keys());
+    await action();
+    const mark = await markTime();
+    for (const key of cluster.s3.objects.keys())
+      if (!earlier.has(key) && parseArchiveKey(key) !== undefined) cluster.s3.objects.delete(key);
+    return mark;
+  };
+
+  it("misses nothing if the lost entries before a backup changed nothing", async () => {
+    await cluster.backUp();
+    await cluster.put("/kept", "");
+    const { since } = await loseLogOf(() => cluster.client.kv.deleteRange({ key: bytes("/none") }));
+    await cluster.backUp();
+    await runRound();
+    assert.deepEqual((await reader.read({ ...everything, since }, reader.live)).answer.missing, []);
+  });
+
+  it("reads no log that breaks off before the period", async () => {
+    await cluster.backUp();
+    await cluster.put("/early", "");
+    await loseLogOf(runRound);
+    await runRound();
+    const { since } = await markTime();
+    const request = { since, key: "/round", values: true };
+    const open = await reader.read(request, reader.live);
+    assert.deepEqual(
+      [open.answer.missing, open.replays, open.downloads],
+      [[{ from: since }], 0, []],
+    );
+    await cluster.backUp();
+    const savedAt = Date.now();
+    await runRound();
+    const { answer, replays, lines } = await reader.read(request, reader.live);
+    const isUntilBackup = (to = 0): boolean => to > since && to <= savedAt;
+    assert.deepEqual(
+      [answer.missing.map(({ from, to }) => [from, isUntilBackup(to)]), replays, lines],
+      [[[since, true]], 0, []],
+    );
+    assert.deepEqual(
+      answer.changes.map(({ value }) => value),
+      [`round-${rounds}`],
+    );
+  });
 });
