@@ -97,10 +97,7 @@ export function formatRedactedProblems(
 export function parseStackConfig(
   raw: RawStackConfig,
   hashFile: (path: string) => string,
-  {
-    stackFile = "",
-    project = configNamespace,
-  }: { stackFile?: string; project?: string } = {},
+  { stackFile = "", project = configNamespace }: { stackFile?: string; project?: string } = {},
 ): { config: StackConfig; problems: SettingProblem[] } {
   const misplacedKeyProblems = Object.keys(raw).flatMap(
     (key) => checkConfigKey(key, project) ?? [],

@@ -242,7 +242,9 @@ export async function tagArchiveForExpiry(
     .map(({ key }) => key)
     .filter((key) => (order(key) ?? 1) <= 0)
     .slice(0, maxExpiryTagsPerRun);
-  await pMap(covered, (key) => bucket.tag(key, thinnedBackupTag), { concurrency: expiryTagConcurrency });
+  await pMap(covered, (key) => bucket.tag(key, thinnedBackupTag), {
+    concurrency: expiryTagConcurrency,
+  });
   const end = covered.at(-1);
   if (end !== undefined) {
     const key = marked + end.slice(bucketKeys.journal(member).length);

@@ -83,9 +83,7 @@ function defineRolloutHandler(name: "repair" | "converge" | "bootstrap"): Comman
 }
 
 /** Parses where a point-in-time restore ends; undefined if a whole copy is restored. */
-function parseLogCutoff(
-  options: AgentCommandOptions<"prepare">,
-): RestoreCutoff | undefined {
+function parseLogCutoff(options: AgentCommandOptions<"prepare">): RestoreCutoff | undefined {
   const { copy, "up-to": upTo, revision } = options;
   if (upTo === undefined && revision === undefined) return undefined;
   if (upTo === undefined || revision === undefined || copy === undefined) {

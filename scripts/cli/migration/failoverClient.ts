@@ -236,8 +236,12 @@ export class FailoverEtcdClient {
 
   /** Reads the given keys in order, now or at a revision, and omits those that do not exist. */
   async readKeys(keys: readonly Buffer[], revision = 0n): Promise<IKeyValue[]> {
-    const answers = await pMap(keys, async (key) =>
-      this.ask(async (client) => client.kv.range({ key, revision: revision.toString() })), { concurrency: etcdCallsAtOnce });
+    const answers = await pMap(
+      keys,
+      async (key) =>
+        this.ask(async (client) => client.kv.range({ key, revision: revision.toString() })),
+      { concurrency: etcdCallsAtOnce },
+    );
     return answers.flatMap(({ kvs }) => kvs);
   }
 

@@ -86,9 +86,13 @@ export class LeaseMirror {
   /** Grants the leases that the destination lacks. The id "0" means no lease. */
   async grantMissing(ids: readonly string[]): Promise<void> {
     const missing = [...new Set(ids)].filter((id) => id !== "0" && !this.#held.has(id));
-    await pMap(missing, async (id) => {
-      await this.#grant(id, (await this.#from.leaseSeconds(id)) || expiredLeaseTtlSeconds);
-    }, { concurrency: etcdCallsAtOnce });
+    await pMap(
+      missing,
+      async (id) => {
+        await this.#grant(id, (await this.#from.leaseSeconds(id)) || expiredLeaseTtlSeconds);
+      },
+      { concurrency: etcdCallsAtOnce },
+    );
   }
 
   /**
@@ -110,7 +114,11 @@ export class LeaseMirror {
     const ended = there.filter((id) => !isWanted.has(id));
     if (ended.length === 0) return;
     const ofAgents = new Set((await this.#to.ownKeys()).map(({ lease }) => lease));
-    await pMap(ended.filter((id) => !ofAgents.has(id)), async (id) => this.#revoke(id), { concurrency: etcdCallsAtOnce });
+    await pMap(
+      ended.filter((id) => !ofAgents.has(id)),
+      async (id) => this.#revoke(id),
+      { concurrency: etcdCallsAtOnce },
+    );
   }
 
   /** Number of leases whose TTL the destination rounded up to its minimum. */
@@ -207,10 +215,14 @@ export async function verifyLeaseTtls(
   etcd: FailoverEtcdClient,
   wanted: readonly GrantedLease[],
 ): Promise<GrantedLease[]> {
-  const all = await pMap(wanted, async (lease) => ({
-    lease,
-    granted: await etcd.leaseSeconds(lease.id),
-  }), { concurrency: etcdCallsAtOnce });
+  const all = await pMap(
+    wanted,
+    async (lease) => ({
+      lease,
+      granted: await etcd.leaseSeconds(lease.id),
+    }),
+    { concurrency: etcdCallsAtOnce },
+  );
   const wrong = all.filter(
     ({ lease, granted }) => granted > 0 && !isEquivalentTtl(lease.seconds, granted),
   );

@@ -368,10 +368,14 @@ export async function verifyMigration(
 ): Promise<MigrationVerification> {
   const { from, to, report } = request;
   report.now("comparing leases");
-  const wanted = await pMap(await from.leases(), async (id) => ({
-    id,
-    seconds: await from.leaseSeconds(id),
-  }), { concurrency: etcdCallsAtOnce });
+  const wanted = await pMap(
+    await from.leases(),
+    async (id) => ({
+      id,
+      seconds: await from.leaseSeconds(id),
+    }),
+    { concurrency: etcdCallsAtOnce },
+  );
   const ended = await verifyLeaseTtls(to, wanted);
   const { differing } = await compareAllKeys(request, revisions);
   if (differing !== undefined) throw new Error(`not as in the old etcd: ${differing}`);

@@ -139,15 +139,21 @@ class ObjectCopier {
 
   async copyObjects(objects: readonly ObjectToCopy[]): Promise<void> {
     const left: ObjectToCopy[] = [];
-    await pMap(objects, async (object) => {
-      if (await this.#tryDirectCopy(object)) this.copied += 1;
-      else left.push(object);
-    }, { concurrency: maxDirectCopies });
+    await pMap(
+      objects,
+      async (object) => {
+        if (await this.#tryDirectCopy(object)) this.copied += 1;
+        else left.push(object);
+      },
+      { concurrency: maxDirectCopies },
+    );
     for (const group of relayGroups) {
       const members = left.filter(
         ({ bytes }) => relayGroups.find(({ maxBytes }) => bytes <= maxBytes) === group,
       );
-      await pMap(members, async (object) => this.#relayObject(object), { concurrency: group.atOnce });
+      await pMap(members, async (object) => this.#relayObject(object), {
+        concurrency: group.atOnce,
+      });
     }
   }
 

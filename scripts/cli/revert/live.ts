@@ -80,10 +80,14 @@ export async function planRevertFromLiveKeys(
   const differing = [...past].filter(([key]) => present.get(key)?.isUnchanged !== true);
   const leases = [...new Set(differing.map(([, { lease }]) => lease))].filter((id) => id !== "0");
   let checked = 0;
-  await pMap(leases, async (ID) => {
-    if (await hasLeaseEnded(etcd, ID)) ended.add(ID);
-    show(`checking leases: ${(checked += 1)} of ${leases.length}`);
-  }, { concurrency: etcdCallsAtOnce });
+  await pMap(
+    leases,
+    async (ID) => {
+      if (await hasLeaseEnded(etcd, ID)) ended.add(ID);
+      show(`checking leases: ${(checked += 1)} of ${leases.length}`);
+    },
+    { concurrency: etcdCallsAtOnce },
+  );
   return { ...planRevert(past, compared, ended), revision, present };
 }
 

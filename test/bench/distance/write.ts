@@ -22,12 +22,19 @@ else if (kind === "ticks") {
     await Promise.all([client.put("/tick").value(`${second} ${Date.now()}`).exec(), sleep(1000)]);
 } else {
   const [prefix = "", keys, leaseCount] = words;
-  const leases = await pMap(countTo(leaseCount), async () =>
-    client.leaseClient.leaseGrant({ TTL: 3600 }), { concurrency: etcdCallsAtOnce });
-  await pMap(countTo(keys), async (at) =>
-    client.kv.put({
-      key: Buffer.from(`${prefix}${at}/owner`),
-      lease: leases[at % leases.length]?.ID ?? "0",
-    }), { concurrency: etcdCallsAtOnce });
+  const leases = await pMap(
+    countTo(leaseCount),
+    async () => client.leaseClient.leaseGrant({ TTL: 3600 }),
+    { concurrency: etcdCallsAtOnce },
+  );
+  await pMap(
+    countTo(keys),
+    async (at) =>
+      client.kv.put({
+        key: Buffer.from(`${prefix}${at}/owner`),
+        lease: leases[at % leases.length]?.ID ?? "0",
+      }),
+    { concurrency: etcdCallsAtOnce },
+  );
 }
 client.close();

@@ -92,7 +92,10 @@ describe("a new script", () => {
     ["#!/bin/bash -euo pipefail\ntouch ran", /several arguments/],
     ["set -eu touch ran", /on the line of `set`/],
     ["#!/bin/bash\nset -euo pipefail touch ran", /on the line of `set`/],
-    [Buffer.from("\uFEFF#!/bin/sh\r\ntouch ran\r\n", "utf16le").toString(), /it contains a NUL byte/],
+    [
+      Buffer.from("\uFEFF#!/bin/sh\r\ntouch ran\r\n", "utf16le").toString(),
+      /it contains a NUL byte/,
+    ],
     [Buffer.from("#!/bin/sh\ntouch ran").toString("base64"), /Base64/],
     ["file://install.sh", /a file's name or URL/],
     ["s3://bucket/install.sh", /a file's name or URL/],
