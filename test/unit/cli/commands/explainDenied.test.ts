@@ -119,8 +119,10 @@ describe("a saved or pasted log gives the same result as the clean one", () => {
 
   test("another encoding is refused", async () => {
     for (const bytes of [Buffer.from(`\ufeff${log}`, "utf16le"), Buffer.from(log, "latin1")]) {
-      const message = `${join(folder, "up.log")} is not UTF-8: save it as UTF-8`;
-      await assert.rejects(explainFile(bytes), { message });
+      const file = join(folder, "up.log");
+      writeFileSync(file, bytes);
+      const message = `${file} is not UTF-8: save it as UTF-8`;
+      await assert.rejects(runExplainDeniedCommand(file), { message });
     }
   });
 });
