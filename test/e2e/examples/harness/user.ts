@@ -44,6 +44,8 @@ export async function userOf({ folder, environment }: ExampleStack): Promise<AsU
   const env = {
     ...Object.fromEntries(passed),
     HOME: home,
+    // Pulumi may take the home folder from /etc/passwd, where that of this user does not exist.
+    PULUMI_HOME: join(home, ".pulumi"),
     SHELL: "/bin/sh",
     PATH: `${bin}:${dirname(folder)}/node_modules/.bin:/usr/bin:/bin`,
     PULUMI_BACKEND_URL: `file://${state}`,
