@@ -198,7 +198,8 @@ async function stackAndAccount(stack: ExampleStack): Promise<void> {
   );
   await stack.pulumi(["config", "set", "--path", "adminCidrs[1]", "203.0.113.7/32"]);
   const remedy = `--group-id ${GroupId} --security-group-rule-ids ${SecurityGroupRules[0]?.SecurityGroupRuleId}`;
-  assert.ok((await stack.refusedPreview()).includes(remedy));
+  const { stdout: preview } = await stack.pulumi(["preview", "--non-interactive"], 120);
+  assert.ok(preview.includes(remedy), preview);
   await stack.pulumi(["config", "rm", "--path", "adminCidrs[1]"]);
   await ec2.revokeSecurityGroupIngress(ssh("203.0.113.7/32"));
 
