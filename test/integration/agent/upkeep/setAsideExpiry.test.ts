@@ -77,10 +77,11 @@ describe("the data that a restore has replaced", { timeout }, () => {
 
   /** Runs an action in a process of its own. Returns the signal that ended it, if any. */
   async function act(action: AgentAction): Promise<string | undefined> {
-    const [file, root, ...args] = [library, cluster.root("m1"), action, context].map((each) =>
+    const [file, root, step, data] = [library, cluster.root("m1"), action, context].map((each) =>
       JSON.stringify(each),
     );
-    const script = `await (await import(${file})).loadAgentAtRoot(${root}).runAction(${args.join()})`;
+    const given = `{ ...${data}, processState: { wal: { forget() {} } } }`;
+    const script = `await (await import(${file})).loadAgentAtRoot(${root}).runAction(${step}, ${given})`;
     const ended = await execa(process.execPath, ["-e", script], { reject: false });
     assert.equal(ended.exitCode ?? 0, 0, ended.stderr);
     return ended.signal;
