@@ -177,7 +177,7 @@ export interface EtcdClusterArgs {
   electionTimeoutMs?: number | undefined;
   /** Milliseconds between the leader's heartbeats. Defaults to 100. */
   heartbeatIntervalMs?: number | undefined;
-  /** Which old revisions etcd compacts. By default those older than an hour. */
+  /** Which old revisions are compacted. By default those older than an hour. */
   compaction?: CompactionArgs | undefined;
   /**
    * Seconds between progress notifications to watches that ask for them; kubeadm uses 5. Defaults
@@ -306,7 +306,7 @@ export interface EtcdClusterArgs {
   objectTags?: Record<string, string> | undefined;
 }
 
-/** Which old revisions etcd compacts. */
+/** Which old revisions are compacted. */
 export interface CompactionArgs {
   /**
    * `periodic` keeps revisions for a time, `revision` keeps a number of revisions, and `off` leaves

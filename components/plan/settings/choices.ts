@@ -27,7 +27,7 @@ export type RecoveryMode = (typeof RecoveryMode)[keyof typeof RecoveryMode];
 
 /** Which old revisions etcd removes by itself. */
 export const CompactionMode = {
-  /** etcd compacts revisions older than `retentionMinutes`. */
+  /** Revisions older than `retentionMinutes` are compacted. */
   periodic: "periodic",
   /** Every five minutes, etcd compacts all but the newest `retentionRevisions` revisions. */
   revision: "revision",

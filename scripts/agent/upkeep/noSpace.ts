@@ -1,7 +1,7 @@
 /**
  * Clears a NOSPACE alarm, as decisions/space/noSpace.ts decides. etcd accepts no writes under the alarm,
  * so this runs in its own loop: it does not wait for the next upkeep run, a backup, a drill or S3.
- * Without the alarm, the same loop runs nearQuota.ts and the guard of safeCompaction.ts.
+ * The same loop runs nearQuota.ts, periodicCompaction.ts and the guard of safeCompaction.ts.
  */
 
 import { existsSync } from "node:fs";
@@ -40,6 +40,7 @@ import {
   disconnectClientsDuringDefrag,
 } from "./defragment.ts";
 import { NoSpacePreventer } from "./nearQuota.ts";
+import { PeriodicCompactor } from "./periodicCompaction.ts";
 import { findSafeRevision, PeriodicCompactionGuard } from "./safeCompaction.ts";
 import { FreeSpaceReporter, requireSpaceToDefragment } from "./freeSpace.ts";
 import { updateNoSpaceState, type NoSpaceClearingState } from "./upkeepState.ts";
@@ -64,6 +65,7 @@ export class NoSpaceClearer {
   readonly #machine: Machine;
   readonly #freeSpace: FreeSpaceReporter;
   readonly #preventer: NoSpacePreventer;
+  readonly #compactor: PeriodicCompactor;
   readonly #guard = new PeriodicCompactionGuard();
   /** Each member's database usage after a defragmentation that left it full. */
   readonly #stillFull = new Map<string, DatabaseUsage>();
@@ -79,6 +81,7 @@ export class NoSpaceClearer {
     this.#machine = machine;
     this.#freeSpace = new FreeSpaceReporter(machine);
     this.#preventer = new NoSpacePreventer(machine);
+    this.#compactor = new PeriodicCompactor(machine);
   }
 
   async tick(setPauseMs: (ms: number) => void): Promise<void> {
@@ -100,6 +103,9 @@ export class NoSpaceClearer {
     if (status !== undefined && this.#own !== undefined) {
       await this.#guard.round(this.#own, status).catch((error: unknown) => {
         logLine(`cannot make the newest revision safe to compact: ${describeError(error)}`);
+      });
+      await this.#compactor.round(this.#own, status).catch((error: unknown) => {
+        logLine(`cannot compact: ${describeError(error)}`);
       });
     }
     await this.#preventer.round(status).catch((error: unknown) => {

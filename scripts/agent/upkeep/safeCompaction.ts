@@ -38,8 +38,8 @@ export async function findSafeRevision(
 }
 
 /**
- * etcd's periodic compaction uses a revision that was the newest at some moment, so the leader does
- * not let an unsafe one stay the newest.
+ * Does not let an unsafe revision stay the newest. The agent could never compact past it, so etcd's
+ * own compactor would choose it in the end.
  */
 export class PeriodicCompactionGuard {
   #checkedRevision: bigint | undefined;

@@ -67,8 +67,9 @@ await forEachMinor((version, etcdFolder) => {
 });
 
 describe("the agent", () => {
-  async function startCluster(context: TestContext) {
+  async function startCluster(context: TestContext, retention = "0") {
     const cluster = new UpkeepCluster(1, 2 ** 22);
+    cluster.desiredEnvironment["ETCD_AUTO_COMPACTION_RETENTION"] = retention;
     let agent: BootedAgent | undefined;
     context.after(async () => {
       await agent?.stop();
@@ -104,6 +105,16 @@ describe("the agent", () => {
     });
     assert.equal(await etcdctl(...getAll), allKeys);
     assert.equal(await etcdctl(...getAll, "--rev=6"), allKeys);
+  });
+
+  it("compacts before such a transaction, if that was the newest when the retention began", async (context) => {
+    const { cluster, etcdctl, startAgent } = await startCluster(context, "1m");
+    await etcdctl("put", "/a", "1");
+    await cluster.transact("m1", replaceAll);
+    startAgent();
+    await eventually(() => assert.rejects(etcdctl("get", "x", "--rev=1"), /been compacted/), 120);
+    assert.equal(await etcdctl(...getAll, "--rev=2"), "/a\n1");
+    assert.equal(await etcdctl(...getAll), allKeys);
   });
 
   it("moves a quiet cluster on, so that the periodic compaction keeps every key", async (context) => {

@@ -365,6 +365,11 @@ export class EtcdEndpoint {
     );
   }
 
+  /** Makes all members compact up to a revision, and does not wait for them. */
+  async startCompaction(revision: bigint): Promise<void> {
+    await this.#client.kv.compact({ revision: revision.toString() }, this.#bounded());
+  }
+
   /** Defragments this member, which serves no requests meanwhile. */
   async defragment(milliseconds: number): Promise<void> {
     await this.#client.maintenance.defragment(this.#bounded(milliseconds));

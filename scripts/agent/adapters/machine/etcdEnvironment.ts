@@ -8,6 +8,7 @@ import {
   type MemberListEntry,
 } from "../../cluster/memberList.ts";
 import type { ClusterRecord } from "../../cluster/record.ts";
+import { computeFallbackRetentionMinutes, parseRetentionMs } from "../../cluster/retention.ts";
 import { readMachineMemoryMiB } from "./memory.ts";
 
 /** etcd's default, which the desired state leaves out. */
@@ -36,6 +37,7 @@ export function renderEtcdEnvironment(
   const variables: Record<string, string> = {
     ...config.etcd.environment,
     ...buildMemoryEnvironment(config, machineMiB),
+    ...buildFallbackCompactionEnvironment(config),
     ETCD_INITIAL_CLUSTER: formatPeersForStart(record, startAs),
     ETCD_INITIAL_CLUSTER_STATE: startAs === "new" ? "new" : "existing",
     ETCD_INITIAL_CLUSTER_TOKEN: record.token,
@@ -75,6 +77,13 @@ export function buildMemoryEnvironment(
     [`ETCD_${experimental}SNAPSHOT_CATCHUP_ENTRIES`]: String(snapshotCatchupEntries),
     GOMEMLIMIT: limitMiB === 0 ? "off" : `${limitMiB}MiB`,
   };
+}
+
+/** The agent compacts periodically, so etcd's own compactor waits longer than the retention. */
+function buildFallbackCompactionEnvironment({ etcd }: MemberConfig): Record<string, string> {
+  const retentionMs = parseRetentionMs(etcd.environment);
+  if (retentionMs === undefined) return {};
+  return { ETCD_AUTO_COMPACTION_RETENTION: `${computeFallbackRetentionMinutes(retentionMs)}m` };
 }
 
 /**

@@ -1,7 +1,6 @@
 /**
- * Decides when to defragment a member. etcd compacts by itself and stops accepting writes at its
- * quota (both are in its settings). Only defragmentation returns the free space inside the file,
- * and a member serves no requests during it.
+ * Decides when to defragment a member. A compaction frees space inside the database's file. Only
+ * defragmentation returns that space, and a member serves no requests during it.
  *
  * Only the leader's agent acts, on one member at a time. If leadership moves, the new leader's
  * agent sees that the member being defragmented is not healthy, and waits.
