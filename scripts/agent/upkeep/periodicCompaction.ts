@@ -5,11 +5,7 @@ import { readCompactionState } from "../adapters/etcd/metrics.ts";
 import { loadCachedApprovedState, type Machine } from "../adapters/machine/desiredState.ts";
 import { logLine } from "../adapters/os/log.ts";
 import type { MemberStatus } from "../cluster/memberList.ts";
-import {
-  parseRetentionMs,
-  trackRetention,
-  type RevisionSample,
-} from "../cluster/retention.ts";
+import { parseRetentionMs, trackRetention, type RevisionSample } from "../cluster/retention.ts";
 import { findSafeRevision } from "./safeCompaction.ts";
 
 export class PeriodicCompactor {
