@@ -158,7 +158,7 @@ it("the runbook brings the keys back, and keeps later writes and deletes", async
   await etcd.pipeToEtcdctl('version("/b") = "0"\n\nput /b later\n\n\n', member, "txn");
   await etcd.etcdctl(member, "del", "/c");
 
-  const history = await run("history", "--prefix", "/", "--since", "3h", "--each-key");
+  const history = await run("history", "--prefix", "/", "--since", "5h", "--each-key");
   const time = /^4 +(?:\S+\.\.)?(\S+)/m.exec(history)?.[1] ?? assert.fail(history);
   await run("revert", "--prefix", "/", "--at", time, "--only-missing", "--confirm", "dev");
   const deleted = /^1006 .* delete +(\S+)$/m.exec(history)?.[1] ?? assert.fail(history);
