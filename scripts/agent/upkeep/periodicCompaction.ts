@@ -6,6 +6,7 @@ import { loadCachedApprovedState, type Machine } from "../adapters/machine/desir
 import { logLine } from "../adapters/os/log.ts";
 import type { MemberStatus } from "../cluster/memberList.ts";
 import { parseRetentionMs, trackRetention, type RevisionSample } from "../cluster/retention.ts";
+import { hasCorruptAlarm } from "../decisions/consistency/alarms.ts";
 import { findSafeRevision } from "./safeCompaction.ts";
 
 export class PeriodicCompactor {
@@ -18,7 +19,8 @@ export class PeriodicCompactor {
   }
 
   /** Takes note of this member's revision, and compacts if it leads and a retention has ended. */
-  async round(etcd: EtcdEndpoint, { id, leader, revision }: MemberStatus): Promise<void> {
+  async round(etcd: EtcdEndpoint, status: MemberStatus): Promise<void> {
+    const { id, leader, revision } = status;
     const { config } = await loadCachedApprovedState(this.#machine);
     const retentionMs = parseRetentionMs(config.etcd.environment);
     if (retentionMs === undefined) return;
@@ -26,6 +28,8 @@ export class PeriodicCompactor {
     const { samples, expired } = trackRetention(this.#samples, now, retentionMs);
     this.#samples = samples;
     if (leader !== id || expired === undefined || expired === this.#handledRevision) return;
+    // etcd refuses a compaction under this alarm, which stays for good after `migrate out`.
+    if (hasCorruptAlarm(status)) return;
 
     const { compactRevision } = await readCompactionState(config.address);
     const safe = await findSafeRevision(expired, { after: compactRevision, upTo: expired });
