@@ -146,13 +146,17 @@ export async function runStateRepairCommand(
   takesBack: boolean,
   confirmation: OperatorConfirmation,
 ): Promise<number> {
-  const checkpoint = await exportPulumiState().catch((error: unknown) => {
+  const readable = await exportPulumiState().catch((error: unknown) => {
     printProgress(`the state cannot be read before the repair: ${errorMessage(error)}`);
-    return { deployment: {} };
+    return undefined;
   });
+  const checkpoint = readable ?? { deployment: {} };
   const known = await listClusterNames(checkpoint);
+  // An unreadable state hides the cluster's name, so the given one is checked once it is readable.
+  const claimed = readable === undefined ? confirmation.given : undefined;
   // A run that was killed early has recorded no cluster name, so fall back to the folder's.
-  const name = getClusterSelection().cluster ?? known[0] ?? basename(getPulumiProgramFolder());
+  const folderName = basename(getPulumiProgramFolder());
+  const name = getClusterSelection().cluster ?? known[0] ?? claimed ?? folderName;
   if (known.length > 0 && !known.includes(name)) {
     throw new Error(`--cluster ${name}: the stack has ${known.join(", ")}`);
   }
@@ -165,7 +169,8 @@ export async function runStateRepairCommand(
     );
   }
   if (!(await confirmation.ask(name, "repair the state"))) return exitCodes.notConfirmed;
-  return repairPulumiState({ apply: true, takesBack, how: "--confirm" });
+  const uncheckedName = readable === undefined && name !== folderName ? name : undefined;
+  return repairPulumiState({ apply: true, takesBack, how: "--confirm", uncheckedName });
 }
 
 interface StateRepairOptions {
@@ -175,6 +180,17 @@ interface StateRepairOptions {
   readonly takesBack: boolean;
   /** The flag that dry-run messages tell the user to add, such as `--confirm`. */
   readonly how: string;
+  /** The cluster that the user has confirmed while the state was unreadable. */
+  readonly uncheckedName?: string | undefined;
+}
+
+async function assertStackHasCluster(checkpoint: PulumiCheckpoint, name: string): Promise<void> {
+  const known = await listClusterNames(checkpoint);
+  if (known.length > 0 && !known.includes(name)) {
+    throw new Error(
+      `the state can be read again, but the stack has ${known.join(", ")}, not ${name}`,
+    );
+  }
 }
 
 /** Removes the stack lock that a killed run left. Only Pulumi Cloud fails if there is no lock. */
@@ -185,13 +201,15 @@ export async function releaseStackLock(): Promise<void> {
 }
 
 /** Repairs the state, or says what that would do; returns the exit code. */
-async function repairPulumiState({ apply, takesBack, how }: StateRepairOptions): Promise<number> {
+async function repairPulumiState(options: StateRepairOptions): Promise<number> {
+  const { apply, takesBack, how, uncheckedName } = options;
   await stopOrphanedPlugins(apply);
   if (!repairFileBackend(apply)) {
     printEscaped(`the state cannot be read until then; ${how} removes it and continues`);
     return 1;
   }
   const found = await exportPulumiState();
+  if (uncheckedName !== undefined) await assertStackHasCluster(found, uncheckedName);
   await targetPendingOperations(found);
   if (await repairRecordsAlone(found, apply)) return 0;
   if (apply) {

@@ -5,6 +5,8 @@ import { commandContext } from "./context.ts";
 
 /** How a destructive command gets its confirmation: from a flag or a prompt. */
 export interface OperatorConfirmation {
+  /** The name after `--confirm`. */
+  readonly given?: string | undefined;
   /** False if there is neither a flag nor a terminal, so that the command is only a dry run. */
   readonly isPossible: boolean;
   /** Whether the operator is prompted after the plan is shown. */
@@ -23,6 +25,7 @@ function assertClusterNameMatches(cluster: string, typed: string): void {
 export function confirmByClusterName(given: string | undefined): OperatorConfirmation {
   const isInteractive = given === undefined && process.stdin.isTTY && process.stderr.isTTY;
   return {
+    given,
     isPossible: given !== undefined || isInteractive,
     isInteractive,
     check(cluster: string): void {

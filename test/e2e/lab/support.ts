@@ -170,8 +170,7 @@ export async function repairState(
   place: Parameters<typeof run>[2],
   ...flags: readonly string[]
 ): Promise<string> {
-  // A kill can leave the state unreadable, and then only --cluster says which name confirms.
-  const words = ["state", "repair", ...flags, "--cluster", cluster, "--confirm", cluster];
+  const words = ["state", "repair", ...flags, "--confirm", cluster];
   return (await must("etcd-cluster", words, place)).stdout;
 }
 

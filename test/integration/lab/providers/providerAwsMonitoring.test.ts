@@ -56,7 +56,7 @@ async function unmake(type: string, kept: ResourceState): Promise<void> {
   if (!nonIdempotentDeleteTypes.has(type)) await provider.delete(type, kept);
 }
 
-/** What recover-state finds of something whose creation was interrupted. */
+/** What `state repair` finds of something whose creation was interrupted. */
 async function found(type: string, inputs: PropertyMap): Promise<string[]> {
   const wanted = { urn: `urn:pulumi:dev::etcd-cluster::${type}::it`, type, inputs };
   return (await orphanFindersByType[type]?.({ wanted, tagged: [], known: new Set() })) ?? [];
