@@ -3,7 +3,8 @@
 import { buffer } from "node:stream/consumers";
 import { gzipSync } from "node:zlib";
 
-import { pack } from "tar-stream";
+import { repositoryRoot } from "./bundle.mjs";
+import { assertMatchesLockfile } from "./lockfile.mjs";
 
 const fixedAttributes = { mode: 0o644, uid: 0, gid: 0, mtime: new Date(0) };
 
@@ -14,6 +15,9 @@ const fixedAttributes = { mode: 0o644, uid: 0, gid: 0, mtime: new Date(0) };
  * @returns {Promise<Buffer>}
  */
 export async function buildReproducibleTarGz(files) {
+  // Imported only after the check, which says what to do if the package is missing.
+  assertMatchesLockfile(repositoryRoot, ["node_modules/tar-stream"]);
+  const { pack } = await import("tar-stream");
   const tar = pack();
   for (const name of Object.keys(files).sort())
     tar.entry({ name, ...fixedAttributes }, Buffer.from(files[name]));

@@ -224,7 +224,7 @@ test("the renewal job notices a change behind an output", beforeRelease, async (
 });
 
 test("an unknown value that was never recorded stays unknown", async () => {
-  const settings = { endpointNames: [...(literals.endpointNames ?? []), from("new", "b.example")] };
+  const settings = { endpointNames: ["Etcd.Corp.Example", "192.0.2.7", from("new", "b.example")] };
   const { said } = await succeed(settings, preview);
   assert.match(said, /This run changes endpointNames\[2\] from unset to \(not known yet\)\./);
   assert.ok(listPlanned(said).includes("replace etcd-tls-m1-server"), said);

@@ -80,6 +80,8 @@ test("the command is refused too, and a long list is cut", async () => {
 test("another bundler or compiler is refused", async () => {
   writeLockfile({ esbuild: "0.0.1" });
   await assertRefused("agent", formatDifference("esbuild"));
+  writeLockfile({ "tar-stream": "0.0.1" });
+  await assertRefused("agent", formatDifference("tar-stream"));
   writeLockfile({ typescript: "0.0.1", "@swc/core": "0.0.1" });
   await assertRefused("package", ["typescript", "@swc/core"].map(formatDifference).join("; "));
 });
