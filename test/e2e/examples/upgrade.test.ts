@@ -2,6 +2,7 @@
  * Tests that a running cluster of the previous release, with that release's stack file, data, an
  * operator, revoked keys and a hand-made user, goes to this release, back, and forward again, each
  * in one `pulumi up` under a writer, and that each release's command works on the other's cluster.
+ * In the end, it restores a backup and the log that the previous release wrote.
  */
 
 import assert from "node:assert/strict";
@@ -197,9 +198,15 @@ example(
     await assertAgentsOf(earlier, outputs);
     await runAsOperator(stack, earlier, `etcdctl put /app/earlier ${release.commit}`);
     const assertHandMadeUserWorks = await addHandMadeUser(stack, earlier, outputs);
+    await runAsOperator(stack, earlier, "backup create");
+    await runAsOperator(stack, earlier, "etcdctl put /app/logged after-the-backup");
+    // The log archive dates a write to within a few seconds.
+    await sleep(5000);
+    const beforeUpgrade = new Date().toISOString();
     const before = await readLastingFacts(stack);
     // The stack has no machine for applications, so the writer borrows a member's address.
     const from = await findMachinePid(outputs.members[0]?.address ?? "");
+    await sleep(5000);
     const writer = await startWriter(stack, from);
     context.after(writer.stop);
     await waitUntilRevocationsEnforced(outputs);
@@ -231,6 +238,7 @@ example(
     const { stdout } = await runFrom(from, [...etcdctl, "get", "--prefix", "--keys-only", "/app/"]);
     assert.deepEqual(stdout.split("\n").filter(Boolean), [
       "/app/earlier",
+      "/app/logged",
       ...acknowledged.toSorted(),
     ]);
 
@@ -248,6 +256,13 @@ example(
       "etcdctl get /app/earlier --print-value-only",
     );
     assert.equal(value, release.commit);
+    await assertHandMadeUserWorks();
+
+    await runAsOperator(stack, current, `restore --at ${beforeUpgrade} --confirm etcd-dev`);
+    assert.equal(
+      await runAsOperator(stack, current, "etcdctl get --prefix /app/"),
+      `/app/earlier\n${release.commit}\n/app/logged\nafter-the-backup`,
+    );
     await assertHandMadeUserWorks();
   },
   { create, stackName, upSeconds: 1200, prepare },
