@@ -1,12 +1,12 @@
 /** Tests that a snapshot with a silently damaged value is not stored, and what happens instead. */
 
 import assert from "node:assert/strict";
-import { mkdirSync, readFileSync, readlinkSync, rmSync, writeFileSync } from "node:fs";
+import { globSync, mkdirSync, readFileSync, readlinkSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, afterEach, beforeEach, it } from "node:test";
 import { loadAgentAtRoot } from "../../../support/agent/agentLibrary.ts";
 import { UpkeepCluster } from "../../../support/agent/upkeepCluster.ts";
-import { eventually } from "../../../support/poll.ts";
+import { eventually, until } from "../../../support/poll.ts";
 
 const cluster = new UpkeepCluster(3, 2 ** 28);
 const { cloud } = cluster;
@@ -19,8 +19,14 @@ const requests = ["--prefix", "etcd-cluster/compare/"];
 const getDatabase = (name: string) => join(cluster.root(name), "var/lib/etcd/data/member/snap/db");
 
 /** Changes bytes in the file of a running etcd, which maps it into its memory. */
-function replaceBytes(name: string, from: string, to: string): void {
+async function replaceBytes(name: string, from: string, to: string): Promise<void> {
   process.kill(cluster.pidOf(name), "SIGSTOP");
+  // The threads stop some time after the signal, and rewriting the file would undo their commits.
+  await until("etcd has stopped", () =>
+    globSync(`/proc/${cluster.pidOf(name)}/task/*/status`).every((file) =>
+      /^State:\s+T/m.test(readFileSync(file, "utf8")),
+    ),
+  );
   const bytes = readFileSync(getDatabase(name), "latin1").replaceAll(from, to);
   writeFileSync(getDatabase(name), bytes, { encoding: "latin1", flag: "r+" });
   process.kill(cluster.pidOf(name), "SIGCONT");
@@ -28,7 +34,7 @@ function replaceBytes(name: string, from: string, to: string): void {
 
 async function setValue(name: string, from: string, to: string): Promise<void> {
   await eventually(async () => {
-    replaceBytes(name, from, to);
+    await replaceBytes(name, from, to);
     await cluster.etcdctl(leader, "put", "next", "write");
     assert.equal(await cluster.etcdctl(name, "get", "balance", "--print-value-only"), to);
   });
@@ -187,7 +193,7 @@ it("refuses a snapshot whose newest record has a damaged revision", async () => 
   await eventually(() => {
     assert.ok(readFileSync(getDatabase(leader), "latin1").includes(right));
   });
-  replaceBytes(leader, right, wrong);
+  await replaceBytes(leader, right, wrong);
   const { outcome, stderr } = await backUp(leader);
   assert.deepEqual(outcome, refused);
   assert.match(stderr, /, which the cluster has not reached/);
