@@ -65,6 +65,15 @@ const agentOwnedEtcdVariables = [
 ] as const;
 
 /**
+ * The entries of the environment that the agent reads, and etcd never gets. They are no fields,
+ * because the previous release's agent would refuse those when a cluster goes back to it.
+ */
+export const retentionVariables = {
+  minutes: "ETCD_AGENT_RETENTION_MINUTES",
+  revisions: "ETCD_AGENT_RETENTION_REVISIONS",
+} as const;
+
+/**
  * etcd's environment, exactly as it is written to /etc/etcd/etcd.env. Only characters that
  * systemd's EnvironmentFile takes literally are allowed, so that no quoting is needed.
  */

@@ -3,6 +3,7 @@
 import { getEtcdMinorVersion, type EtcdMinorVersion } from "../../contract/limits/etcdVersions.ts";
 import { etcdDataDirectory, pkiFiles } from "../../contract/names/machinePaths.ts";
 import { tcpPorts } from "../../contract/names/ports.ts";
+import { retentionVariables } from "../../contract/stored/memberConfig.ts";
 
 export const etcdFlagDefaults = {
   maxRequestMiB: 1.5,
@@ -19,7 +20,7 @@ export interface EtcdSettings extends Readonly<Partial<typeof etcdFlagDefaults>>
   readonly backendQuotaGiB: number;
   /** Whether etcd serves its JSON-over-HTTP gateway. */
   readonly grpcGateway: boolean;
-  /** Which old revisions etcd compacts; by default those older than an hour. */
+  /** Which old revisions are compacted; by default those older than an hour. */
   readonly compaction?: {
     readonly mode: "periodic" | "revision" | "off";
     readonly retentionMinutes?: number | undefined;
@@ -89,21 +90,16 @@ function buildTuningEnv(settings: EtcdSettings): Record<string, string> {
   );
 }
 
-/**
- * A retention of 0 turns compaction off. An hour is written "1h", as running clusters have it,
- * because "60m" would restart them.
- */
-function buildCompactionEnv({ compaction: given }: EtcdSettings): Record<string, string> {
-  const { mode = "periodic", retentionMinutes = 60, retentionRevisions = 0 } = given ?? {};
-  const retention = {
-    periodic: retentionMinutes === 60 ? "1h" : `${retentionMinutes}m`,
-    revision: String(retentionRevisions),
-    off: "0",
-  };
-  return {
-    ETCD_AUTO_COMPACTION_MODE: mode === "revision" ? mode : "periodic",
-    ETCD_AUTO_COMPACTION_RETENTION: retention[mode],
-  };
+function buildRetentionEnv({ compaction }: EtcdSettings): Record<string, string> {
+  const { mode = "periodic", retentionMinutes = 60, retentionRevisions = 0 } = compaction ?? {};
+  switch (mode) {
+    case "periodic":
+      return { [retentionVariables.minutes]: String(retentionMinutes) };
+    case "revision":
+      return { [retentionVariables.revisions]: String(retentionRevisions) };
+    case "off":
+      return {};
+  }
 }
 
 /** Builds etcd's variables. The agent adds those about memory and the initial cluster. */
@@ -131,7 +127,10 @@ export function buildEtcdEnvironment(settings: EtcdSettings): Record<string, str
     ETCD_TLS_MIN_VERSION: "TLS1.2",
     ETCD_CIPHER_SUITES: tlsCipherSuites.join(","),
     ETCD_QUOTA_BACKEND_BYTES: String(settings.backendQuotaGiB * 2 ** 30),
-    ...buildCompactionEnv(settings),
+    // etcd's own compactor is off, because it can lose keys (etcd#22376). The agents compact.
+    ETCD_AUTO_COMPACTION_MODE: "periodic",
+    ETCD_AUTO_COMPACTION_RETENTION: "0",
+    ...buildRetentionEnv(settings),
     ETCD_STRICT_RECONFIG_CHECK: "true",
     ETCD_PRE_VOTE: "true",
     ETCD_ENABLE_GRPC_GATEWAY: String(settings.grpcGateway),

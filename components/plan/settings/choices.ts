@@ -25,16 +25,16 @@ export const RecoveryMode = {
 /** What happens when a quorum is lost for good. */
 export type RecoveryMode = (typeof RecoveryMode)[keyof typeof RecoveryMode];
 
-/** Which old revisions etcd removes by itself. */
+/** Which old revisions are compacted. */
 export const CompactionMode = {
   /** Revisions older than `retentionMinutes` are compacted. */
   periodic: "periodic",
-  /** Every five minutes, etcd compacts all but the newest `retentionRevisions` revisions. */
+  /** Every five minutes, all but the newest `retentionRevisions` revisions are compacted. */
   revision: "revision",
-  /** etcd never compacts by itself; a client must, as kube-apiserver does. */
+  /** A client has to compact, as kube-apiserver does. */
   off: "off",
 } as const;
-/** Which old revisions etcd removes by itself. */
+/** Which old revisions are compacted. */
 export type CompactionMode = (typeof CompactionMode)[keyof typeof CompactionMode];
 
 /** How much etcd logs. */

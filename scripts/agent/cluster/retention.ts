@@ -1,10 +1,19 @@
 /**
- * Decides when the retention of `compaction: periodic` ends for a revision. The agent compacts then,
- * because etcd's own compactor may choose a revision at which it loses keys (etcd#22376).
+ * Decides when a revision's retention has ended. The agents compact then, because etcd's own
+ * compactor may choose a revision at which it loses keys (etcd#22376).
  */
 
+import { retentionVariables } from "../../../components/contract/stored/memberConfig.ts";
+
 const minuteMs = 60_000;
-const hourMs = 60 * minuteMs;
+
+/** Which history is kept: the last `durationMs`, and `revisions` more before that. */
+export interface Retention {
+  readonly durationMs: number;
+  readonly revisions: bigint;
+  /** The time between two compactions, which is the same as in etcd's own compactor. */
+  readonly intervalMs: number;
+}
 
 /** The revision that was the newest at a time of the monotonic clock. */
 export interface RevisionSample {
@@ -12,45 +21,50 @@ export interface RevisionSample {
   readonly at: number;
 }
 
-/** Reads the retention from the desired state; undefined unless the mode is `periodic`. */
-export function parseRetentionMs(
+/** Reads the retention from the desired state; undefined with `compaction: off`. */
+export function parseRetention(
   environment: Readonly<Record<string, string>>,
-): number | undefined {
-  // The other modes have a number without a unit.
-  const match = /^(\d+)([mh])$/.exec(environment["ETCD_AUTO_COMPACTION_RETENTION"] ?? "");
-  if (match === null) return undefined;
-  return Number(match[1]) * (match[2] === "h" ? hourMs : minuteMs);
-}
-
-/** The time between two compactions, which is the same as in etcd's own compactor. */
-function computeIntervalMs(retentionMs: number): number {
-  return Math.min(retentionMs, hourMs);
-}
-
-/**
- * The retention for etcd's own compactor, which takes over while the leader's agent is down. The
- * agent's last compaction is at most one interval behind the retention, so with two intervals more,
- * etcd only chooses revisions that are already compacted.
- */
-export function computeFallbackRetentionMinutes(retentionMs: number): number {
-  return (retentionMs + 2 * computeIntervalMs(retentionMs)) / minuteMs;
+): Retention | undefined {
+  const minutes = environment[retentionVariables.minutes];
+  if (minutes !== undefined) {
+    const durationMs = Number(minutes) * minuteMs;
+    return { durationMs, revisions: 0n, intervalMs: Math.min(durationMs, 60 * minuteMs) };
+  }
+  const revisions = environment[retentionVariables.revisions];
+  if (revisions === undefined) return undefined;
+  return { durationMs: 0, revisions: BigInt(revisions), intervalMs: 5 * minuteMs };
 }
 
 /**
- * Keeps one sample for each interval, and finds the newest revision whose retention has ended. That
- * sample stays in the list, so a follower knows it when it becomes the leader.
+ * The age at which a member compacts a sample. The leader's last compaction is at most one interval
+ * behind the retention. A follower waits two, so it finds work only if the leader's agent is down.
  */
-export function trackRetention(
+function computeExpiryMs({ durationMs, intervalMs }: Retention, isLeader: boolean): number {
+  return isLeader ? durationMs : durationMs + 2 * intervalMs;
+}
+
+/** Keeps one sample for each interval, back to the newest that has expired for a follower. */
+export function addRevisionSample(
   samples: readonly RevisionSample[],
   now: RevisionSample,
-  retentionMs: number,
-): { readonly samples: readonly RevisionSample[]; readonly expired: bigint | undefined } {
-  const isExpired = ({ at }: RevisionSample): boolean => now.at - at >= retentionMs;
-  const expired = samples.filter(isExpired).slice(-1);
-  const retained = samples.filter((sample) => !isExpired(sample));
-  const isSampleDue = now.at - (samples.at(-1)?.at ?? -Infinity) >= computeIntervalMs(retentionMs);
-  return {
-    samples: [...expired, ...retained, ...(isSampleDue ? [now] : [])],
-    expired: expired[0]?.revision,
-  };
+  retention: Retention,
+): readonly RevisionSample[] {
+  const expiryMs = computeExpiryMs(retention, false);
+  const lastExpired = samples.findLastIndex(({ at }) => now.at - at >= expiryMs);
+  const kept = samples.slice(Math.max(lastExpired, 0));
+  const isSampleDue = now.at - (samples.at(-1)?.at ?? -Infinity) >= retention.intervalMs;
+  return isSampleDue ? [...kept, now] : kept;
+}
+
+/** The revision up to which a member compacts now; undefined while all history is retained. */
+export function findExpiredRevision(
+  samples: readonly RevisionSample[],
+  nowMs: number,
+  retention: Retention,
+  isLeader: boolean,
+): bigint | undefined {
+  const expiryMs = computeExpiryMs(retention, isLeader);
+  const sample = samples.findLast(({ at }) => nowMs - at >= expiryMs);
+  if (sample === undefined || sample.revision <= retention.revisions) return undefined;
+  return sample.revision - retention.revisions;
 }

@@ -10,6 +10,7 @@ import { getQuotaBytes } from "../adapters/machine/etcdEnvironment.ts";
 import { recordEvent } from "../adapters/machine/eventSpool.ts";
 import { describeError, logLine } from "../adapters/os/log.ts";
 import type { MemberStatus } from "../cluster/memberList.ts";
+import { parseRetention } from "../cluster/retention.ts";
 import {
   addSizeSample,
   chooseCompactionStep,
@@ -77,11 +78,11 @@ export class NoSpacePreventer {
     this.isNearQuota = forecast.isNear;
     // Every member gets here at about the same time, and a compaction scans all their databases.
     await this.#preload();
-    const retention = config.etcd.environment["ETCD_AUTO_COMPACTION_RETENTION"];
+    const hasRetention = parseRetention(config.etcd.environment) !== undefined;
     if (forecast.defragmentation !== "needless" && (await this.#defragment(config, forecast)))
       return;
     if (
-      shouldCompactEarly(forecast, retention, this.#exhaustedRoomBytes) &&
+      shouldCompactEarly(forecast, hasRetention, this.#exhaustedRoomBytes) &&
       (await this.#isDatabaseCached())
     ) {
       await withEtcdClient(config.address, etcdCallTimeoutMs, (etcd) =>

@@ -246,18 +246,8 @@ export class NoSpaceClearer {
       this.#stillFull.set(name, contents);
     }
     if (!hasQuotaHeadroom(contents.dbBytes, quotaBytes)) {
-      const { revision } = await withEtcdClient(
-        config.address,
-        etcdCallTimeoutMs,
-        (etcd) => etcd.status(),
-        tls,
-      );
-      const urgency =
-        (await findSafeRevision(revision)) === revision
-          ? ""
-          : `. Delete any one key NOW: etcd's next periodic compaction would be at revision ${revision}, where it loses keys`;
       throw new Error(
-        `the quota of ${formatMebibytes(quotaBytes)} is used up by live data, even after defragmentation: ${name} has ${formatMebibytes(contents.dbBytes)}. Remedy: delete keys, or raise backendQuotaGiB${urgency}`,
+        `the quota of ${formatMebibytes(quotaBytes)} is used up by live data, even after defragmentation: ${name} has ${formatMebibytes(contents.dbBytes)}. Remedy: delete keys, or raise backendQuotaGiB`,
       );
     }
     this.#stillFull.delete(name);

@@ -5,7 +5,12 @@ import { readCompactionState } from "../adapters/etcd/metrics.ts";
 import { loadCachedApprovedState, type Machine } from "../adapters/machine/desiredState.ts";
 import { logLine } from "../adapters/os/log.ts";
 import type { MemberStatus } from "../cluster/memberList.ts";
-import { parseRetentionMs, trackRetention, type RevisionSample } from "../cluster/retention.ts";
+import {
+  addRevisionSample,
+  findExpiredRevision,
+  parseRetention,
+  type RevisionSample,
+} from "../cluster/retention.ts";
 import { hasCorruptAlarm } from "../decisions/consistency/alarms.ts";
 import { findSafeRevision } from "./safeCompaction.ts";
 
@@ -18,16 +23,17 @@ export class PeriodicCompactor {
     this.#machine = machine;
   }
 
-  /** Takes note of this member's revision, and compacts if it leads and a retention has ended. */
+  /** Takes note of this member's revision, and compacts if a retention has ended. */
   async round(etcd: EtcdEndpoint, status: MemberStatus): Promise<void> {
-    const { id, leader, revision } = status;
+    const { id, leader, isLearner, revision } = status;
     const { config } = await loadCachedApprovedState(this.#machine);
-    const retentionMs = parseRetentionMs(config.etcd.environment);
-    if (retentionMs === undefined) return;
-    const now = { revision, at: performance.now() };
-    const { samples, expired } = trackRetention(this.#samples, now, retentionMs);
-    this.#samples = samples;
-    if (leader !== id || expired === undefined || expired === this.#handledRevision) return;
+    const retention = parseRetention(config.etcd.environment);
+    if (retention === undefined) return;
+    const at = performance.now();
+    this.#samples = addRevisionSample(this.#samples, { revision, at }, retention);
+    const expired = findExpiredRevision(this.#samples, at, retention, leader === id);
+    if (expired === undefined || expired === this.#handledRevision) return;
+    if (leader === undefined || isLearner) return;
     // etcd refuses a compaction under this alarm, which stays for good after `migrate out`.
     if (hasCorruptAlarm(status)) return;
 

@@ -38,8 +38,8 @@ export async function findSafeRevision(
 }
 
 /**
- * Does not let an unsafe revision stay the newest. The agent could never compact past it, so etcd's
- * own compactor would choose it in the end.
+ * Does not let an unsafe revision stay the newest. The agent could never compact past it, and a
+ * client that compacts at the current revision would choose it.
  */
 export class PeriodicCompactionGuard {
   #checkedRevision: bigint | undefined;

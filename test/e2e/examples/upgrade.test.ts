@@ -170,7 +170,6 @@ async function readLastingFacts(stack: ExampleStack): Promise<object> {
   return {
     stackFile: readFileSync(join(stack.folder, stackFile), "utf8"),
     machines: running.map(({ id }) => id).sort(),
-    etcdStarts: await readEtcdStarts(outputs),
     outputs: Object.entries(outputs).filter(([name]) => !changing.includes(name)),
   };
 }
@@ -210,15 +209,20 @@ example(
     const writer = await startWriter(stack, from);
     context.after(writer.stop);
     await waitUntilRevocationsEnforced(outputs);
-    const assertStillConnected = await holdWatches(stack, context);
     const moveTo = async (which: keyof typeof releases): Promise<void> => {
+      const startsBefore = await readEtcdStarts(outputs);
       installRelease(stack.folder, which);
       const { seconds } = await stack.up(1200);
       context.diagnostic(`up to the ${which} release took ${seconds.toFixed(0)} s`);
       await assertAgentsOf(releases[which], outputs);
       assert.deepEqual(await readLastingFacts(stack), before);
       assert.deepEqual(await listAccepting(), []);
-      await assertStillConnected();
+      // The releases differ in whether etcd's own compactor runs, so every member restarts.
+      const starts = await readEtcdStarts(outputs);
+      assert.deepEqual(
+        starts.filter((start) => startsBefore.includes(start)),
+        [],
+      );
       await assertHandMadeUserWorks();
     };
 
@@ -227,9 +231,12 @@ example(
     await moveTo("earlier");
     await assertCommandWorks(stack, current, manifest.version);
     await moveTo("current");
+    const starts = await readEtcdStarts(outputs);
+    const assertStillConnected = await holdWatches(stack, context);
     // An agent that takes the upgrade for a loss of access closes the connections within 90 s.
     await sleep(90_000);
     await assertStillConnected();
+    assert.deepEqual(await readEtcdStarts(outputs), starts);
     const { acknowledged, failed, retries, etcdctl } = await writer.stop();
     context.diagnostic(`${acknowledged.length} writes, ${retries} retries`);
 

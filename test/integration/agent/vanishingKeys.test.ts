@@ -67,9 +67,9 @@ await forEachMinor((version, etcdFolder) => {
 });
 
 describe("the agent", () => {
-  async function startCluster(context: TestContext, retention = "0") {
+  async function startCluster(context: TestContext, retention = {}) {
     const cluster = new UpkeepCluster(1, 2 ** 22);
-    cluster.desiredEnvironment["ETCD_AUTO_COMPACTION_RETENTION"] = retention;
+    Object.assign(cluster.desiredEnvironment, retention);
     let agent: BootedAgent | undefined;
     context.after(async () => {
       await agent?.stop();
@@ -108,7 +108,9 @@ describe("the agent", () => {
   });
 
   it("compacts before such a transaction, if that was the newest when the retention began", async (context) => {
-    const { cluster, etcdctl, startAgent } = await startCluster(context, "1m");
+    const { cluster, etcdctl, startAgent } = await startCluster(context, {
+      ETCD_AGENT_RETENTION_MINUTES: "0.1",
+    });
     await etcdctl("put", "/a", "1");
     await cluster.transact("m1", replaceAll);
     startAgent();
@@ -117,18 +119,48 @@ describe("the agent", () => {
     assert.equal(await etcdctl(...getAll), allKeys);
   });
 
-  it("moves a quiet cluster on, so that the periodic compaction keeps every key", async (context) => {
-    const { cluster, etcdctl, startAgent, restartEtcd } = await startCluster(context);
+  it("compacts before such a transaction, if a retention by count ends at it", async (context) => {
+    const retention = { ETCD_AGENT_RETENTION_REVISIONS: "2" };
+    const { cluster, etcdctl, startAgent } = await startCluster(context, retention);
     await etcdctl("put", "/a", "1");
     await cluster.transact("m1", replaceAll);
-    const agent = startAgent();
+    for (const value of ["1", "2"]) await etcdctl("put", "x", value);
+    startAgent();
+    await eventually(() => assert.rejects(etcdctl("get", "x", "--rev=1"), /been compacted/));
+    assert.equal(await etcdctl(...getAll, "--rev=2"), "/a\n1");
+    assert.equal(await etcdctl(...getAll), allKeys);
+  });
+
+  it("compacts from a follower while the leader's agent is down, under access control", async (context) => {
+    const cluster = new UpkeepCluster(3, 2 ** 22);
+    cluster.desiredEnvironment["ETCD_AGENT_RETENTION_MINUTES"] = "0.1";
+    let agent: BootedAgent | undefined;
+    context.after(async () => {
+      await agent?.stop();
+      await cluster.stop();
+    });
+    await cluster.start();
+    const leader = await cluster.leader();
+    const etcdctl = (...args: string[]) => cluster.etcdctl(leader, ...args);
+    await etcdctl("put", "/a", "1");
+    await cluster.transact(leader, replaceAll);
+    cluster.desire({ enabled: true, users: [] });
+    await cluster.upkeep(leader);
+    assert.match(await etcdctl("auth", "status"), /Status: true/);
+    agent = new BootedAgent(cluster, leader === "m1" ? "m2" : "m1");
+    await eventually(() => assert.rejects(etcdctl("get", "x", "--rev=1"), /been compacted/), 120);
+    assert.equal(await etcdctl(...getAll, "--rev=2"), "/a\n1");
+    assert.equal(await etcdctl(...getAll), allKeys);
+  });
+
+  it("moves a quiet cluster on, so that a client's compaction keeps every key", async (context) => {
+    const { cluster, etcdctl, startAgent } = await startCluster(context);
+    await etcdctl("put", "/a", "1");
+    await cluster.transact("m1", replaceAll);
+    startAgent();
     await eventually(() => etcdctl("get", "x", "--rev=5"));
-    await agent.stop();
-    // Save the agent's writes, or the killed etcd's compactor may start before they are replayed.
-    await etcdctl("compact", "1", "--physical");
-    // Only now, because so short a period would always note the revision before the agent does.
-    await restartEtcd("--auto-compaction-retention=1s");
-    await eventually(() => assert.rejects(etcdctl("get", "x", "--rev=2"), /been compacted/));
+    const { header } = JSON.parse(await etcdctl("get", "x", "--write-out=json"));
+    await etcdctl("compact", String(header.revision), "--physical");
     assert.equal(await etcdctl(...getAll), allKeys);
   });
 });

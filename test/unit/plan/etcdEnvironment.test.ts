@@ -55,7 +55,7 @@ describe("etcd's settings", () => {
     expect(output({ maxTxnOps: 200 })).toEqual([undefined, "200"]);
   });
 
-  test.each<[ClusterOptions, string, Record<string, string>]>([
+  test.each<[ClusterOptions, string, Record<string, string | undefined>]>([
     [{ electionTimeoutMs: 1000, compaction: { retentionMinutes: 60 } }, "3.6.17", {}],
     [
       { electionTimeoutMs: 500, heartbeatIntervalMs: 50 },
@@ -68,12 +68,12 @@ describe("etcd's settings", () => {
       { ETCD_EXPERIMENTAL_WATCH_PROGRESS_NOTIFY_INTERVAL: "5s" },
     ],
     [{ watchProgressSeconds: 5 }, "3.7.3", { ETCD_WATCH_PROGRESS_NOTIFY_INTERVAL: "5s" }],
-    [{ compaction: { retentionMinutes: 5 } }, "3.6.17", { ETCD_AUTO_COMPACTION_RETENTION: "5m" }],
-    [{ compaction: { mode: "off" } }, "3.6.17", { ETCD_AUTO_COMPACTION_RETENTION: "0" }],
+    [{ compaction: { retentionMinutes: 5 } }, "3.6.17", { ETCD_AGENT_RETENTION_MINUTES: "5" }],
+    [{ compaction: { mode: "off" } }, "3.6.17", { ETCD_AGENT_RETENTION_MINUTES: undefined }],
     [
       { compaction: { retentionRevisions: 500 } },
       "3.6.17",
-      { ETCD_AUTO_COMPACTION_MODE: "revision", ETCD_AUTO_COMPACTION_RETENTION: "500" },
+      { ETCD_AGENT_RETENTION_MINUTES: undefined, ETCD_AGENT_RETENTION_REVISIONS: "500" },
     ],
     [{ logLevel: "warn" }, "3.6.17", { ETCD_LOG_LEVEL: "warn" }],
   ])("%j changes exactly its variables in %s", (tuning, version, variables) => {

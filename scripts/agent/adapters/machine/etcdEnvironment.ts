@@ -1,6 +1,9 @@
 /** Writes the file with etcd's settings. */
 
-import type { MemberConfig } from "../../../../components/contract/stored/memberConfig.ts";
+import {
+  retentionVariables,
+  type MemberConfig,
+} from "../../../../components/contract/stored/memberConfig.ts";
 import { deriveEtcdMemorySettings } from "../../../../components/contract/limits/memory.ts";
 import {
   findMemberByPeerUrl,
@@ -8,7 +11,6 @@ import {
   type MemberListEntry,
 } from "../../cluster/memberList.ts";
 import type { ClusterRecord } from "../../cluster/record.ts";
-import { computeFallbackRetentionMinutes, parseRetentionMs } from "../../cluster/retention.ts";
 import { readMachineMemoryMiB } from "./memory.ts";
 
 /** etcd's default, which the desired state leaves out. */
@@ -37,12 +39,13 @@ export function renderEtcdEnvironment(
   const variables: Record<string, string> = {
     ...config.etcd.environment,
     ...buildMemoryEnvironment(config, machineMiB),
-    ...buildFallbackCompactionEnvironment(config),
     ETCD_INITIAL_CLUSTER: formatPeersForStart(record, startAs),
     ETCD_INITIAL_CLUSTER_STATE: startAs === "new" ? "new" : "existing",
     ETCD_INITIAL_CLUSTER_TOKEN: record.token,
   };
+  const agentVariables: readonly string[] = Object.values(retentionVariables);
   const lines = Object.entries(variables)
+    .filter(([name]) => !agentVariables.includes(name))
     .sort(([a], [b]) => (a < b ? -1 : 1))
     .map(([name, value]) => `${name}=${value}\n`);
   return ["# Written by etcd-agent; changes here are lost.\n", ...lines].join("");
@@ -77,13 +80,6 @@ export function buildMemoryEnvironment(
     [`ETCD_${experimental}SNAPSHOT_CATCHUP_ENTRIES`]: String(snapshotCatchupEntries),
     GOMEMLIMIT: limitMiB === 0 ? "off" : `${limitMiB}MiB`,
   };
-}
-
-/** The agent compacts periodically, so etcd's own compactor waits longer than the retention. */
-function buildFallbackCompactionEnvironment({ etcd }: MemberConfig): Record<string, string> {
-  const retentionMs = parseRetentionMs(etcd.environment);
-  if (retentionMs === undefined) return {};
-  return { ETCD_AUTO_COMPACTION_RETENTION: `${computeFallbackRetentionMinutes(retentionMs)}m` };
 }
 
 /**

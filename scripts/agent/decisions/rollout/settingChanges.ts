@@ -42,8 +42,16 @@ const settingsByField: Readonly<Record<string, readonly [name: string, format?: 
   "certificates.revoked": ["the revoked certificates"],
   "certificates.roots": ["rootAuthorities", formatOr("1")],
   "certificates.server": ["its certificates"],
-  "etcd.environment.ETCD_AUTO_COMPACTION_MODE": ["compaction.mode", formatPlain],
-  "etcd.environment.ETCD_AUTO_COMPACTION_RETENTION": ["compaction's retention", formatPlain],
+  "etcd.environment.ETCD_AGENT_RETENTION_MINUTES": [
+    "compaction.retentionMinutes",
+    formatOr("none"),
+  ],
+  "etcd.environment.ETCD_AGENT_RETENTION_REVISIONS": [
+    "compaction.retentionRevisions",
+    formatOr("none"),
+  ],
+  "etcd.environment.ETCD_AUTO_COMPACTION_MODE": ["etcd's own compactor"],
+  "etcd.environment.ETCD_AUTO_COMPACTION_RETENTION": ["etcd's own compactor"],
   "etcd.environment.ETCD_ELECTION_TIMEOUT": ["electionTimeoutMs", formatPlain],
   "etcd.environment.ETCD_ENABLE_GRPC_GATEWAY": ["grpcGateway", formatPlain],
   "etcd.environment.ETCD_HEARTBEAT_INTERVAL": ["heartbeatIntervalMs", formatPlain],

@@ -96,17 +96,17 @@ export function forecastSpace(
 
 /**
  * Whether to compact inside the retention.
- * @param retention etcd's auto-compaction retention, which is 0 with `compaction: off`
+ * @param hasRetention false with `compaction: off`
  * @param exhaustedRoomBytes the room after an attempt that ran out of history. Live data fills the
  * database then, and constant compactions would only break watches.
  */
 export function shouldCompactEarly(
   { isNear, isRunningOut, roomBytes, reserveBytes }: SpaceForecast,
-  retention = "0",
+  hasRetention: boolean,
   exhaustedRoomBytes = Infinity,
 ): boolean {
   return (
-    retention !== "0" &&
+    hasRetention &&
     isNear &&
     isRunningOut &&
     roomBytes < Math.min(reserveBytes, exhaustedRoomBytes / 2)

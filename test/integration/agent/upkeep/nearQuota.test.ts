@@ -38,17 +38,17 @@ interface Stage {
 }
 
 /** Starts a cluster in which a tenth of the quota is live. Its third member, if any, is dead. */
-async function startStage(context: TestContext, size: number, retention: string): Promise<Stage> {
+async function startStage(context: TestContext, size: number, compacts: boolean): Promise<Stage> {
   // The members' files differ by a few percent. To fill all of them without NOSPACE when
   // compaction is off, etcd gets a larger quota than the agents know.
-  const etcdQuotaBytes = retention === "0" ? 1.25 * quotaBytes : quotaBytes;
+  const etcdQuotaBytes = compacts ? quotaBytes : 1.25 * quotaBytes;
   const cluster = new UpkeepCluster(size, etcdQuotaBytes, { journalSeconds: 1 });
   cluster.desiredEnvironment["ETCD_QUOTA_BACKEND_BYTES"] = String(quotaBytes);
-  cluster.desiredEnvironment["ETCD_AUTO_COMPACTION_RETENTION"] = retention;
+  if (compacts) cluster.desiredEnvironment["ETCD_AGENT_RETENTION_MINUTES"] = "60";
   const agents: BootedAgent[] = [];
   let agentLogs = "";
   const smallVolume = join(cluster.root("m2"), "var/lib/etcd");
-  const hasSmallVolume = retention === "0";
+  const hasSmallVolume = !compacts;
   if (hasSmallVolume) {
     mkdirSync(smallVolume, { recursive: true });
     execFileSync("mount", ["-t", "tmpfs", "-o", `size=${10 * quotaBytes}`, "tmpfs", smallVolume]);
@@ -89,9 +89,7 @@ async function startStage(context: TestContext, size: number, retention: string)
   };
   const startAgents = async (): Promise<void> => {
     agents.push(
-      ...living.map(
-        ({ name }) => new BootedAgent(cluster, name, { runsUpkeep: retention !== "0" }),
-      ),
+      ...living.map(({ name }) => new BootedAgent(cluster, name, { runsUpkeep: compacts })),
     );
     for (const { process } of agents)
       process.stderr?.on("data", (text) => (agentLogs += String(text)));
@@ -121,7 +119,7 @@ describe("near the quota", { concurrency: true }, () => {
         const { cluster, client, readMetric, fillTo, startAgents } = await startStage(
           context,
           size,
-          "1h",
+          true,
         );
         await fillTo(0.55);
         await startAgents();
@@ -153,7 +151,7 @@ describe("near the quota", { concurrency: true }, () => {
   }
 
   it("full files are defragmented beside a dead member, as soon as no snapshot, lock or full volume prevents it", async (context) => {
-    const stage = await startStage(context, 3, "0");
+    const stage = await startStage(context, 3, false);
     const { cluster, client, readMetric, fillTo, startAgents, readAgentLogs, smallVolume } = stage;
     const compacted = Math.floor((await fillTo(0.985)) / 3);
     await client.put("etcd-cluster/turn").value("m3");

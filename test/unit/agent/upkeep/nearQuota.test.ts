@@ -16,7 +16,7 @@ jest.mock("../../../../scripts/agent/adapters/machine/desiredState.ts", () => ({
   loadCachedApprovedState: () => {
     const environment = {
       ETCD_QUOTA_BACKEND_BYTES: String(2 ** 30),
-      ETCD_AUTO_COMPACTION_RETENTION: "1h",
+      ETCD_AGENT_RETENTION_MINUTES: "60",
     };
     return Promise.resolve({ config: { etcd: { environment } } });
   },

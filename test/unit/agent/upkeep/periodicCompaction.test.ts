@@ -12,7 +12,7 @@ jest.mock("../../../../scripts/agent/adapters/etcd/metrics.ts", () => ({
 jest.mock("../../../../scripts/agent/adapters/machine/desiredState.ts", () => ({
   loadCachedApprovedState: () =>
     Promise.resolve({
-      config: { etcd: { environment: { ETCD_AUTO_COMPACTION_RETENTION: "1h" } } },
+      config: { etcd: { environment: { ETCD_AGENT_RETENTION_MINUTES: "60" } } },
     }),
 }));
 jest.mock("../../../../scripts/agent/upkeep/safeCompaction.ts", () => ({

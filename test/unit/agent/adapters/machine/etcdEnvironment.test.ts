@@ -50,16 +50,19 @@ describe("etcd's settings on the machine", () => {
     expect(text.match(/(?<=^(ETCD_SNAPSHOT_\w+|GOMEMLIMIT)=).*/gm)?.join(" ")).toBe(values);
   });
 
-  it.each([
-    ["1h", "180m"],
-    ["5m", "15m"],
-    ["1440m", "1560m"],
-    ["500", "500"],
-    ["0", "0"],
-  ])("etcd's own compactor gets the retention %s as %s", (desired, written) => {
-    const etcd = { environment: { ETCD_AUTO_COMPACTION_RETENTION: desired } };
-    const text = renderEtcdEnvironment(config({ etcd }), record(), "existing", 2048);
-    expect(text).toContain(`ETCD_AUTO_COMPACTION_RETENTION=${written}\n`);
+  it("keeps the agent's retention from etcd, which would warn of an unknown variable", () => {
+    const environment = {
+      ETCD_AGENT_RETENTION_MINUTES: "60",
+      ETCD_AGENT_RETENTION_REVISIONS: "500",
+      ETCD_AUTO_COMPACTION_RETENTION: "0",
+    };
+    const text = renderEtcdEnvironment(
+      config({ etcd: { environment } }),
+      record(),
+      "existing",
+      2048,
+    );
+    expect(text.match(/^.*RETENTION.*/gm)).toEqual(["ETCD_AUTO_COMPACTION_RETENTION=0"]);
   });
 
   it("refuses a record whose roster lacks one of the initial members", () => {

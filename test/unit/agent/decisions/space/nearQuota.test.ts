@@ -51,16 +51,16 @@ describe("an early compaction", () => {
     ["no growth at 98 %", [250, 250, 250], false],
     ["a burst below 70 %", [0, 90, 179], false],
   ])("with %s", (_, inUse, isDue) => {
-    expect(shouldCompactEarly(buildForecast(inUse), "1h")).toBe(isDue);
+    expect(shouldCompactEarly(buildForecast(inUse), true)).toBe(isDue);
   });
 
   it("never happens while compaction is off", () => {
-    expect(shouldCompactEarly(imminent, "0")).toBe(false);
+    expect(shouldCompactEarly(imminent, false)).toBe(false);
   });
 
   it("that ran out of history is repeated only when the room has halved", () => {
-    expect(shouldCompactEarly(imminent, "1h", 114 * mebibyte)).toBe(false);
-    expect(shouldCompactEarly(imminent, "1h", 115 * mebibyte)).toBe(true);
+    expect(shouldCompactEarly(imminent, true, 114 * mebibyte)).toBe(false);
+    expect(shouldCompactEarly(imminent, true, 115 * mebibyte)).toBe(true);
   });
 
   it.each<[string, bigint, number, number[], bigint | string]>([
