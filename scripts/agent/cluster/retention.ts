@@ -15,7 +15,7 @@ export interface Retention {
   readonly intervalMs: number;
 }
 
-/** The revision that was the newest at a time of the monotonic clock. */
+/** The revision that was the newest at the machine's uptime `at`, in milliseconds. */
 export interface RevisionSample {
   readonly revision: bigint;
   readonly at: number;

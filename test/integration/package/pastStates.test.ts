@@ -99,11 +99,11 @@ function kindAndName(urn: string): [string, string] {
  * What a member's desired state says of its etcd and of its machine: with anything else, the one
  * restarts, or the other is replaced.
  */
-function rollsFor(state: State | undefined): unknown {
+function rollsFor(state: State | undefined) {
   const { etcd, artifacts, certificates, machine } = JSON.parse(
     String(state?.inputs?.["content"]),
   ) as {
-    readonly etcd: unknown;
+    readonly etcd: { readonly environment: Record<string, string> };
     readonly artifacts: { readonly etcd: unknown };
     readonly certificates: Readonly<Record<"clientCa" | "peerCa", string>>;
     readonly machine: Readonly<Record<"imageId" | "instanceType", string>>;
@@ -134,7 +134,13 @@ void describe("a new version changes no cluster by accident", () => {
       const documents = steps.filter(({ urn }) => /-m\d-config$/.test(urn));
       assert.equal(documents.length, 3);
       for (const { oldState, newState } of documents) {
-        assert.deepEqual(rollsFor(newState), rollsFor(oldState), "it rolls its members");
+        const expected = rollsFor(oldState);
+        if (isUpTo(release, "0bea946")) {
+          // This restart is intended: etcd's own compactor can lose keys, so the agents take over.
+          expected.etcd.environment["ETCD_AUTO_COMPACTION_RETENTION"] = "0";
+          expected.etcd.environment["ETCD_AGENT_RETENTION_MINUTES"] = "60";
+        }
+        assert.deepEqual(rollsFor(newState), expected, "it rolls its members");
       }
     });
   }

@@ -223,6 +223,8 @@ export const paths = {
   upkeepState: `${agentRootFolder}/run/etcd-cluster/upkeep.json`,
   /** How the last NOSPACE alarm was cleared, or why it stays, for `status`. */
   noSpaceState: `${agentRootFolder}/run/etcd-cluster/no-space.json`,
+  /** Which revision was the newest when, for compacting at the end of its retention. */
+  revisionSamples: `${agentRootFolder}/run/etcd-cluster/revision-samples.json`,
   /** etcd's own folder; its write-ahead log distinguishes data from a blank disk. */
   writeAheadLog: `${agentRootFolder}${etcdDataDirectory}/member/wal`,
   /** The database, with the entries that etcd has applied. */

@@ -50,8 +50,11 @@ const settingsByField: Readonly<Record<string, readonly [name: string, format?: 
     "compaction.retentionRevisions",
     formatOr("none"),
   ],
-  "etcd.environment.ETCD_AUTO_COMPACTION_MODE": ["etcd's own compactor"],
-  "etcd.environment.ETCD_AUTO_COMPACTION_RETENTION": ["etcd's own compactor"],
+  "etcd.environment.ETCD_AUTO_COMPACTION_MODE": ["the mode of etcd's own compactor", formatPlain],
+  "etcd.environment.ETCD_AUTO_COMPACTION_RETENTION": [
+    "the retention of etcd's own compactor",
+    formatPlain,
+  ],
   "etcd.environment.ETCD_ELECTION_TIMEOUT": ["electionTimeoutMs", formatPlain],
   "etcd.environment.ETCD_ENABLE_GRPC_GATEWAY": ["grpcGateway", formatPlain],
   "etcd.environment.ETCD_HEARTBEAT_INTERVAL": ["heartbeatIntervalMs", formatPlain],
