@@ -23,6 +23,13 @@ const occasionalCalls: readonly CallKind[] = [
       "s3:x-amz-server-side-encryption": ["aws:kms"],
     },
   },
+  // A drill has proven a backup, so the agent looks for sources that it makes obsolete.
+  {
+    role: RoleKind.member,
+    action: "s3:ListBucket",
+    resource: "arn:aws:s3:::{bucket}",
+    context: { "s3:prefix": ["control/sources/"] },
+  },
   // A drill has proven a backup that is over a day newer than a source.
   {
     role: RoleKind.member,
