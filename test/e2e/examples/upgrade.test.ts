@@ -2,7 +2,8 @@
  * Tests that a running cluster of the previous release, with that release's stack file, data, an
  * operator, revoked keys and a hand-made user, goes to this release, back, and forward again, each
  * in one `pulumi up` under a writer, and that each release's command works on the other's cluster.
- * In the end, it restores a backup and the log that the previous release wrote.
+ * etcd restarts, because the releases compact differently; the last time, with compaction off, it
+ * must not. In the end, it restores a backup and the log that the previous release wrote.
  */
 
 import assert from "node:assert/strict";
@@ -202,14 +203,14 @@ example(
     // The log archive dates a write to within a few seconds.
     await sleep(5000);
     const beforeUpgrade = new Date().toISOString();
-    const before = await readLastingFacts(stack);
+    let before = await readLastingFacts(stack);
     // The stack has no machine for applications, so the writer borrows a member's address.
     const from = await findMachinePid(outputs.members[0]?.address ?? "");
     await sleep(5000);
     const writer = await startWriter(stack, from);
     context.after(writer.stop);
     await waitUntilRevocationsEnforced(outputs);
-    const moveTo = async (which: keyof typeof releases): Promise<void> => {
+    const moveTo = async (which: keyof typeof releases, restarts: boolean): Promise<void> => {
       const startsBefore = await readEtcdStarts(outputs);
       installRelease(stack.folder, which);
       const { seconds } = await stack.up(1200);
@@ -217,26 +218,24 @@ example(
       await assertAgentsOf(releases[which], outputs);
       assert.deepEqual(await readLastingFacts(stack), before);
       assert.deepEqual(await listAccepting(), []);
-      // The releases differ in whether etcd's own compactor runs, so every member restarts.
-      const starts = await readEtcdStarts(outputs);
-      assert.deepEqual(
-        starts.filter((start) => startsBefore.includes(start)),
-        [],
-      );
+      const kept = (await readEtcdStarts(outputs)).filter((start) => startsBefore.includes(start));
+      assert.deepEqual(kept, restarts ? [] : startsBefore);
       await assertHandMadeUserWorks();
     };
 
-    await moveTo("current");
+    await moveTo("current", true);
     await assertCommandWorks(stack, earlier, release.version);
-    await moveTo("earlier");
+    await moveTo("earlier", true);
     await assertCommandWorks(stack, current, manifest.version);
-    await moveTo("current");
-    const starts = await readEtcdStarts(outputs);
+
+    await stack.set("compaction", "off");
+    await stack.up(1200);
+    before = { ...before, stackFile: readFileSync(join(stack.folder, stackFile), "utf8") };
     const assertStillConnected = await holdWatches(stack, context);
+    await moveTo("current", false);
     // An agent that takes the upgrade for a loss of access closes the connections within 90 s.
     await sleep(90_000);
     await assertStillConnected();
-    assert.deepEqual(await readEtcdStarts(outputs), starts);
     const { acknowledged, failed, retries, etcdctl } = await writer.stop();
     context.diagnostic(`${acknowledged.length} writes, ${retries} retries`);
 
