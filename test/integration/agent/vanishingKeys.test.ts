@@ -134,9 +134,9 @@ describe("the agent", () => {
   it("compacts from a follower while the leader's agent is down, under access control", async (context) => {
     const cluster = new UpkeepCluster(3, 2 ** 22);
     cluster.desiredEnvironment["ETCD_AGENT_RETENTION_MINUTES"] = "0.1";
-    let agent: BootedAgent | undefined;
+    const agents: BootedAgent[] = [];
     context.after(async () => {
-      await agent?.stop();
+      for (const agent of agents) await agent.stop();
       await cluster.stop();
     });
     await cluster.start();
@@ -147,7 +147,7 @@ describe("the agent", () => {
     cluster.desire({ enabled: true, users: [] });
     await cluster.upkeep(leader);
     assert.match(await etcdctl("auth", "status"), /Status: true/);
-    agent = new BootedAgent(cluster, leader === "m1" ? "m2" : "m1");
+    agents.push(new BootedAgent(cluster, leader === "m1" ? "m2" : "m1"));
     await eventually(() => assert.rejects(etcdctl("get", "x", "--rev=1"), /been compacted/), 120);
     assert.equal(await etcdctl(...getAll, "--rev=2"), "/a\n1");
     assert.equal(await etcdctl(...getAll), allKeys);
@@ -159,7 +159,8 @@ describe("the agent", () => {
     await cluster.transact("m1", replaceAll);
     startAgent();
     await eventually(() => etcdctl("get", "x", "--rev=5"));
-    const { header } = JSON.parse(await etcdctl("get", "x", "--write-out=json"));
+    const answer = await etcdctl("get", "x", "--write-out=json");
+    const { header } = JSON.parse(answer) as { header: { revision: number } };
     await etcdctl("compact", String(header.revision), "--physical");
     assert.equal(await etcdctl(...getAll), allKeys);
   });
