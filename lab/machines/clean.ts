@@ -41,12 +41,14 @@ export async function removeLabFromHost(
     if (place.startsWith("/run/netns/")) continue;
     await execa("umount", ["--lazy", place], { reject: false });
   }
+  // Delete routes before namespaces: the kernel removes a deleted namespace's links in the
+  // background, and a route that has gone with its link would fail the batch.
+  await runIpBatch((await listLabRoutes()).map((route) => `route del ${route}`));
   for (const name of takeLabInventory().namespaces) await runIpCommand("netns", "del", name);
   for (const name of takeLabInventory().links) {
     // The link may be gone already: deleting a namespace deletes both ends of its veth pairs.
     await execa("ip", ["link", "del", name], { reject: false });
   }
-  await runIpBatch((await listLabRoutes()).map((route) => `route del ${route}`));
   for (const name of takeLabInventory().propagation) removeNspawnMountFolder(name);
   await removeCgroupsWithRetry(cgroupsToRemove, keptCgroups);
   // The lab's parent cgroup stays as long as it contains a cgroup that is kept.
