@@ -9,6 +9,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { execa } from "execa";
 import { defaultEtcdVersion } from "../../../components/contract/limits/etcdVersions.ts";
+import { retentionVariables } from "../../../components/contract/stored/memberConfig.ts";
 import { buildEtcdEnvironment } from "../../../components/plan/machine/etcdEnvironment.ts";
 import {
   ensureEtcdBuilt,
@@ -32,6 +33,8 @@ async function output(version: EtcdVersion, settings: Record<string, string>): P
   const outcome = await execa(join(programs, "etcd"), [], {
     env: {
       ...settings,
+      // The agent keeps this variable to itself when it writes etcd's file.
+      [retentionVariables.minutes]: undefined,
       ETCD_DATA_DIR: join(folder, version),
       ETCD_INITIAL_CLUSTER: "m1=https://127.0.0.1:2380",
     },
