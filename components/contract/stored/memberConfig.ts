@@ -74,8 +74,8 @@ export const retentionVariables = {
 } as const;
 
 /**
- * etcd's environment, exactly as it is written to /etc/etcd/etcd.env. Only characters that
- * systemd's EnvironmentFile takes literally are allowed, so that no quoting is needed.
+ * etcd's environment, which is written to /etc/etcd/etcd.env without `retentionVariables`. Only
+ * characters that systemd's EnvironmentFile takes literally are allowed, so no quoting is needed.
  */
 const etcdEnvironmentSchema = z
   .record(
