@@ -13,7 +13,11 @@ import { MalformedDatabase } from "../adapters/datadir/bbolt.ts";
 import { checkDatabase, readDatabase, type DatabaseFacts } from "../adapters/datadir/database.ts";
 import { eraseFreePages, verifySnapshotHash } from "../adapters/datadir/snapshotFile.ts";
 import { withEtcdClient, type EtcdEndpoint } from "../adapters/etcd/client.ts";
-import { saveSnapshot } from "../adapters/etcd/snapshot.ts";
+import {
+  DefragStartedError,
+  runUnlessDefragmenting,
+  saveSnapshot,
+} from "../adapters/etcd/snapshot.ts";
 import { loadApprovedState, type Machine } from "../adapters/machine/desiredState.ts";
 import { getQuotaBytes } from "../adapters/machine/etcdEnvironment.ts";
 import { withFailpoints } from "../adapters/os/failpoint.ts";
@@ -31,7 +35,7 @@ import { collectSnapshotVotes, ensureHashableRevision } from "../consistency/liv
 import { compareSnapshotWithMembers, refuseSnapshot } from "./compareSnapshot.ts";
 import { buildAccessMetadata } from "./accessMetadata.ts";
 import { buildCopyMetadata } from "./store.ts";
-import { NonRetryableError } from "../../../components/contract/util/retry.ts";
+import { NonRetryableError, withRetries } from "../../../components/contract/util/retry.ts";
 import { noteUnprovenBackup } from "./unproven.ts";
 
 /** How long to wait for another backup on this machine to finish. */
@@ -87,8 +91,7 @@ async function snapshotAndUpload(machine: Machine, reason: string): Promise<Back
     });
     return withWorkFolder("backup", async (folder) => {
       const file = join(folder, "snapshot.db");
-      await ensureHashableRevision(etcd);
-      await withFailpoints("backup:snapshot", () => saveSnapshot(config.address, file));
+      await saveBackupSnapshot(etcd, config.address, file);
       const received = await verifySnapshotHash(file);
       const facts = await readDatabase(file);
       const takenAt = Date.now();
@@ -124,6 +127,30 @@ async function snapshotAndUpload(machine: Machine, reason: string): Promise<Back
       if (unproven) throw unproven;
       return backup;
     });
+  });
+}
+
+/**
+ * Gives way to a defragmentation, which would wait for the snapshot and prolong NOSPACE. etcd starts
+ * the second snapshot when the defragmentation has ended.
+ */
+async function saveBackupSnapshot(
+  etcd: EtcdEndpoint,
+  address: string,
+  file: string,
+): Promise<void> {
+  const policy = {
+    pausesMs: [1000],
+    isTransient: (error: unknown): boolean => error instanceof DefragStartedError,
+    onRetry: (): void => {
+      logLine("a defragmentation has interrupted the snapshot; taking it again");
+    },
+  };
+  await withRetries(policy, async () => {
+    await ensureHashableRevision(etcd);
+    await withFailpoints("backup:snapshot", () =>
+      runUnlessDefragmenting((signal) => saveSnapshot(address, file, signal)),
+    );
   });
 }
 

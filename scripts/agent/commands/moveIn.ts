@@ -17,7 +17,7 @@ import { checkDatabase, readDatabase } from "../adapters/datadir/database.ts";
 import { mergeDatabases } from "../adapters/datadir/mergedDatabase.ts";
 import { appendSnapshotHash, verifySnapshotHash } from "../adapters/datadir/snapshotFile.ts";
 import { MalformedProtobuf } from "../adapters/datadir/wal/wireFormat.ts";
-import { saveSnapshot } from "../adapters/etcd/snapshot.ts";
+import { saveSnapshotUnlessDefragmenting } from "../adapters/etcd/snapshot.ts";
 import { loadApprovedState, loadMachineIdentity } from "../adapters/machine/desiredState.ts";
 import { getQuotaBytes } from "../adapters/machine/etcdEnvironment.ts";
 import type { LogPosition } from "../cluster/logPosition.ts";
@@ -42,7 +42,7 @@ export async function prepareMigrationSource(
   const { bucket } = machine;
   return withReplayWorkDir(config, bucket, async (workDir) => {
     const own = join(workDir.folder, "own.db");
-    await saveSnapshot(config.address, own);
+    await saveSnapshotUnlessDefragmenting(config.address, own);
     const ownHash = await verifySnapshotHash(own);
     const { term, consistentIndex } = await readDatabase(own);
     const index = Number(consistentIndex);

@@ -4,9 +4,6 @@
  * The same loop runs nearQuota.ts, periodicCompaction.ts and the guard of safeCompaction.ts.
  */
 
-import { existsSync } from "node:fs";
-import { join } from "node:path";
-
 import type { MemberConfig } from "../../../components/contract/stored/memberConfig.ts";
 import {
   readAgentTls,
@@ -18,8 +15,6 @@ import { moveLeadership } from "../adapters/etcd/leadership.ts";
 import { readBackendQuota } from "../adapters/etcd/metrics.ts";
 import { loadApprovedState, type Machine } from "../adapters/machine/desiredState.ts";
 import { describeError, logLine } from "../adapters/os/log.ts";
-import { paths } from "../adapters/os/paths.ts";
-import { runProgram } from "../adapters/os/process.ts";
 import type { MemberStatus } from "../cluster/memberList.ts";
 import {
   chooseNoSpaceStep,
@@ -70,7 +65,6 @@ export class NoSpaceClearer {
   /** Each member's database usage after a defragmentation that left it full. */
   readonly #stillFull = new Map<string, DatabaseUsage>();
   readonly #defragmented = new Set<string>();
-  #hasStoppedBackup = false;
   #config: MemberConfig | undefined;
   /**
    * The connection stays open, because a TLS handshake would cost more than the rest of a round.
@@ -147,7 +141,6 @@ export class NoSpaceClearer {
   /** Resets the state once NOSPACE is cleared, or has become another member's job. */
   async #end(result: NoSpaceClearingState): Promise<void> {
     this.#defragmented.clear();
-    this.#hasStoppedBackup = false;
     await updateNoSpaceState(() => ({ ...result, problem: undefined, failedCures: undefined }));
   }
 
@@ -188,7 +181,6 @@ export class NoSpaceClearer {
     if (step.kind === "handOver") {
       const because = `${config.member} has to be defragmented to clear NOSPACE`;
       const move = { from: config.member, to: step.member, because };
-      await this.#stopSnapshot();
       await withEtcdClient(
         config.address,
         etcdCallTimeoutMs,
@@ -204,20 +196,6 @@ export class NoSpaceClearer {
     return `the quota was used up: ${how}; etcd accepts writes again`;
   }
 
-  /**
-   * Stops a running backup: a defragmentation waits for its snapshot, and etcd serves nothing
-   * meanwhile. The backup stays due. It is stopped only once per alarm, so that an alarm that
-   * cannot be cleared does not block all backups.
-   */
-  async #stopSnapshot(): Promise<void> {
-    // etcdctl renames this file when the snapshot is complete.
-    if (!this.#hasStoppedBackup && existsSync(join(paths.upkeep, "backup", "snapshot.db.part"))) {
-      this.#hasStoppedBackup = true;
-      logLine("stopping the backup, which would delay the end of NOSPACE; it is taken again");
-      await runProgram("systemctl", ["stop", "etcd-upkeep.service"]);
-    }
-  }
-
   /** Compacts, then defragments a member if that may help. Throws if it is still full. */
   async #makeRoom(member: NoSpaceMember, config: MemberConfig, tls: ClientTls): Promise<void> {
     const { name, address, dbBytes, quotaBytes } = member;
@@ -229,7 +207,6 @@ export class NoSpaceClearer {
       },
     );
     if (mayDefragHelp(contents, this.#stillFull.get(name))) {
-      if (name === config.member) await this.#stopSnapshot();
       await requireSpaceToDefragment(this.#machine, name, contents.inUseBytes);
       // Decide again, because the leader may have changed during the compaction.
       const step = await this.#chooseStep(config, tls);

@@ -70,6 +70,13 @@ export async function saveSnapshotUnlessDefragmenting(
   }
 }
 
+/** An action was aborted, because a defragmentation would have waited for its snapshot. */
+export class DefragStartedError extends Error {
+  constructor(cause: unknown) {
+    super("a defragmentation has started on this member: run the command again", { cause });
+  }
+}
+
 /**
  * Aborts an action that holds a snapshot when a defragmentation starts, because that waits for every
  * open snapshot, and the member serves nothing meanwhile. etcd gives each attempt's temporary
@@ -91,10 +98,7 @@ export async function runUnlessDefragmenting<T>(
   try {
     return await action(defragmentation.signal);
   } catch (error) {
-    if (!defragmentation.signal.aborted) throw error;
-    throw new Error("a defragmentation has started on this member: run the command again", {
-      cause: error,
-    });
+    throw defragmentation.signal.aborted ? new DefragStartedError(error) : error;
   } finally {
     clearInterval(poll);
   }

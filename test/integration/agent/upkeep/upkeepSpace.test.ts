@@ -43,6 +43,10 @@ async function restart(name: string, ...flags: readonly string[]): Promise<void>
   await cluster.serving(name);
 }
 
+async function findFollower(): Promise<string> {
+  return (await cluster.leader()) === "m1" ? "m2" : "m1";
+}
+
 /** Writes until etcd takes no more. */
 async function fill(through: string, keyOf: (at: number) => string): Promise<void> {
   for (let at = 0; at < 3 * quotaMiB; at += 1) {
@@ -116,8 +120,8 @@ async function writesAreBack(context: TestContext, after: string, through = name
 }
 
 /**
- * Makes a member's snapshots stop half-way, as if they were large. Returns a file that exists from
- * then on.
+ * Makes a member's first snapshot stop half-way, as if it were large. Returns a file that exists
+ * from then on.
  */
 function stallSnapshots(name: string): string {
   const current = join(cluster.root(name), "opt/etcd-cluster/etcd/current");
@@ -129,8 +133,12 @@ function stallSnapshots(name: string): string {
   const script = `#!/bin/sh
 case "$*" in *"snapshot save"*)
   for file; do :; done
-  mkfifo "$file.part"
-  { head -c 1 > "$0.byte"; : > "$0.begun"; sleep 600; } < "$file.part" &
+  if [ -e "$0.begun" ]; then
+    rm -f "$file.part"
+  else
+    mkfifo "$file.part"
+    { head -c 1 > "$0.byte"; : > "$0.begun"; sleep 600; } < "$file.part" > /dev/null 2>&1 &
+  fi
 esac
 exec '${real}/etcdctl' "$@"
 `;
@@ -212,15 +220,21 @@ describe("NOSPACE", { timeout: scaleDeadline(600_000 + 1000 * quotaMiB) }, () =>
     assert.deepEqual(await defragmentations(), [m1, m2, 0]);
   });
 
-  it("ends although the leader is taking a snapshot, for which its defragmentation would wait", async (context) => {
-    const leader = await cluster.leader();
-    for (let at = 0; at < 0.7 * quotaMiB; at += 1) await cluster.write(leader, "history", value);
-    const begun = names.map(stallSnapshots);
-    startAgents();
-    await waitFor("the snapshot", 90, () => Promise.resolve(begun.some(existsSync) || undefined));
-    await fill(await cluster.leader(), () => "history");
-    await writesAreBack(context, "the alarm");
-  });
+  for (const role of ["the leader", "a follower"]) {
+    it(`ends although ${role} is taking a snapshot, and that backup is completed`, async (context) => {
+      const member = role === "the leader" ? await cluster.leader() : await findFollower();
+      await fillWithHistory(member);
+      const begun = stallSnapshots(member);
+      const backup = cluster.agent(member, "backup", "--reason", "asked");
+      await waitFor("the snapshot", 90, () => Promise.resolve(existsSync(begun) || undefined));
+      startAgents();
+      await writesAreBack(context, "the agents started");
+      const { exitCode, stdout, stderr } = await backup;
+      assert.equal(exitCode, 0, stderr);
+      assert.match(stderr, /^a defragmentation has interrupted the snapshot; taking it again$/m);
+      assert.equal((JSON.parse(stdout) as { member: string }).member, member);
+    });
+  }
 
   it("ends when a member that has failed to defragment can do it", async (context) => {
     // etcd would end if it looked for old snapshots while their folder is gone.
