@@ -12,8 +12,10 @@ import { rewriteRecordForReplication } from "../adapters/aws/recordStore.ts";
 import { MalformedDatabase } from "../adapters/datadir/bbolt.ts";
 import { checkDatabase, readDatabase, type DatabaseFacts } from "../adapters/datadir/database.ts";
 import { eraseFreePages, verifySnapshotHash } from "../adapters/datadir/snapshotFile.ts";
-import { withEtcdClient, type EtcdEndpoint } from "../adapters/etcd/client.ts";
+import { readAgentTls, withEtcdClient, type EtcdEndpoint } from "../adapters/etcd/client.ts";
+import { readBackendQuota } from "../adapters/etcd/metrics.ts";
 import {
+  computeSnapshotTimeoutSeconds,
   DefragStartedError,
   runUnlessDefragmenting,
   saveSnapshot,
@@ -130,28 +132,35 @@ async function snapshotAndUpload(machine: Machine, reason: string): Promise<Back
   });
 }
 
-/**
- * Gives way to a defragmentation, which would wait for the snapshot and prolong NOSPACE. etcd starts
- * the second snapshot when the defragmentation has ended.
- */
+/** Gives way to a defragmentation, which would wait for the snapshot and so prolong NOSPACE. */
 async function saveBackupSnapshot(
   etcd: EtcdEndpoint,
   address: string,
   file: string,
 ): Promise<void> {
-  const policy = {
-    pausesMs: [1000],
-    isTransient: (error: unknown): boolean => error instanceof DefragStartedError,
-    onRetry: (): void => {
-      logLine("a defragmentation has interrupted the snapshot; taking it again");
-    },
-  };
-  await withRetries(policy, async () => {
+  const save = async (): Promise<void> => {
     await ensureHashableRevision(etcd);
     await withFailpoints("backup:snapshot", () =>
       runUnlessDefragmenting((signal) => saveSnapshot(address, file, signal)),
     );
-  });
+  };
+  try {
+    await save();
+  } catch (error) {
+    if (!(error instanceof DefragStartedError)) throw error;
+    logLine("a defragmentation has interrupted the snapshot; taking it again");
+    await waitForDefragmentation(address);
+    await save();
+  }
+}
+
+/** Polls the metrics, because a large defragmentation outlasts the timeout of a call to etcd. */
+async function waitForDefragmentation(address: string): Promise<void> {
+  const tls = await readAgentTls();
+  const timeoutSeconds = await computeSnapshotTimeoutSeconds();
+  await withRetries({ timeoutSeconds, isPending: (quota) => quota === "defragmenting" }, () =>
+    readBackendQuota(address, tls),
+  );
 }
 
 /** Throws for damage. Returns why the check could not finish, if it could not. */

@@ -137,7 +137,11 @@ case "$*" in *"snapshot save"*)
     rm -f "$file.part"
   else
     mkfifo "$file.part"
-    { head -c 1 > "$0.byte"; : > "$0.begun"; sleep 600; } < "$file.part" > /dev/null 2>&1 &
+    {
+      head -c 1 > "$0.byte"
+      : > "$0.begun"
+      while [ -p "$file.part" ]; do sleep 1; done
+    } < "$file.part" > /dev/null 2>&1 &
   fi
 esac
 exec '${real}/etcdctl' "$@"
