@@ -64,14 +64,26 @@ describe("a client that redials", () => {
     assert.deepEqual(failures, []);
   });
 
-  test("a real failure to close is reported, with what ss has said", async (t) => {
-    const { address, clients } = await connectClients(t, 3);
+  /** Puts a script in the place of `ss`; `$ss` is the real one. */
+  function wrapSs(t: TestContext, script: string): void {
     const ss = execFileSync("sh", ["-c", "command -v ss"]).toString().trim();
-    const script = `#!/bin/sh\nexec setpriv --bounding-set=-net_admin ${ss} "$@"\n`;
-    writeFileSync(join(folder, "ss"), script, { mode: 0o755 });
+    writeFileSync(join(folder, "ss"), `#!/bin/sh\nss=${ss}\n${script}\n`, { mode: 0o755 });
     const { PATH } = process.env;
     process.env["PATH"] = `${folder}:${PATH}`;
     t.after(() => (process.env["PATH"] = PATH));
+  }
+
+  test("a connection that ss has skipped is closed by a second pass", async (t) => {
+    const { address, clients, untilConnected } = await connectClients(t, 1);
+    wrapSs(t, `[ "$1" = --kill ] && mkdir "$0.skipped" 2>/dev/null || exec $ss "$@"`);
+    await disconnectClientsOrThrow(address, []);
+    await untilConnected(1);
+    assert.equal(clients.cutOff, 1);
+  });
+
+  test("a real failure to close is reported, with what ss has said", async (t) => {
+    const { address, clients } = await connectClients(t, 3);
+    wrapSs(t, `exec setpriv --bounding-set=-net_admin $ss "$@"`);
     await assert.rejects(disconnectClientsOrThrow(address, []), {
       message:
         "`ss --kill` has left 3 connections open: SOCK_DESTROY answers: Operation not permitted",

@@ -1,6 +1,7 @@
 /** Closes clients' TCP connections to this member from outside, because etcd has no call for that. */
 
 import { tcpPorts } from "../../../../components/contract/names/ports.ts";
+import { withRetries } from "../../../../components/contract/util/retry.ts";
 import type { RosterMember } from "../../cluster/record.ts";
 import { ProgramFailed, runProgram, type ProgramResult } from "../os/process.ts";
 
@@ -38,14 +39,24 @@ export async function disconnectClients(
   await runSsOnClients(address, roster, "--kill");
 }
 
-/** Throws if a connection stays open: `ss` succeeds even on a kernel that cannot close sockets. */
+/**
+ * Throws if a connection stays open: `ss` succeeds even on a kernel that cannot close sockets. It
+ * may also skip one, because the kernel lists sockets in batches, by their place in a changing table.
+ */
 export async function disconnectClientsOrThrow(
   address: string,
   roster: readonly RosterMember[],
 ): Promise<void> {
   const before = new Set(await listSocketCookies(address, roster));
-  const { stderr } = await runSsOnClients(address, roster, "--kill");
-  const left = (await listSocketCookies(address, roster)).filter((cookie) => before.has(cookie));
+  const killAndList = async (): Promise<{ stderr: string; left: string[] }> => {
+    const { stderr } = await runSsOnClients(address, roster, "--kill");
+    const after = await listSocketCookies(address, roster);
+    return { stderr, left: after.filter((cookie) => before.has(cookie)) };
+  };
+  const { stderr, left } = await withRetries(
+    { pausesMs: [0, 0], isPending: (result) => result.left.length > 0 },
+    killAndList,
+  );
   if (left.length === 0) return;
   const [complaint = ""] = stderr.split("\n");
   throw new Error(
