@@ -1,7 +1,7 @@
 /** Runs Pulumi and `etcd-cluster` on a run's stack. */
 
 import { existsSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
-import { dirname, join } from "node:path";
+import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parse, stringify } from "yaml";
 import { parseChangedResources, extractFailureOutput } from "../pulumiOutput.ts";
@@ -41,8 +41,6 @@ export class AcceptanceStack {
       AWS_MAX_ATTEMPTS: "25",
       PULUMI_SKIP_UPDATE_CHECK: "true",
       NODE_NO_WARNINGS: "1",
-      // Make Pulumi run the program with this process's Node, whatever else is installed.
-      PATH: `${dirname(process.execPath)}:${process.env["PATH"] ?? ""}`,
     };
   }
 

@@ -8,7 +8,7 @@ import type { AddressInfo } from "node:net";
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { after, test } from "node:test";
+import { after, test, type TestContext } from "node:test";
 import { AutoScaling } from "@aws-sdk/client-auto-scaling";
 import { EC2 } from "@aws-sdk/client-ec2";
 import { execa } from "execa";
@@ -110,27 +110,27 @@ test("a run ends although its output is not read", async () => {
 /**
  * A stack, with something in Pulumi's place that notes what it is asked and answers with a code.
  */
-function stackWith(code: number) {
+function stackWith(t: TestContext, code: number) {
   const bin = mkdtempSync(join(folder, "bin-"));
   const asked = join(bin, "asked");
   const path = join(bin, "pulumi");
   writeFileSync(path, `#!/bin/sh\necho "$@" >> ${asked}\nexit ${code}\n`, { mode: 0o755 });
   const before = process.env["PATH"];
   process.env["PATH"] = `${bin}:${before ?? ""}`;
+  t.after(() => (process.env["PATH"] = before));
   const stack = new AcceptanceStack(
     "accept-00000001",
     "eu-west-1",
     join(folder, "log"),
     manner().signal,
   );
-  process.env["PATH"] = before;
   return { stack, commands: () => readFileSync(asked, "utf8").match(/stack \w+/g) };
 }
 
 const settingsFile = join(project, "Pulumi.accept-00000001.yaml");
 
-test("a stack's settings say whether it may have resources, and are deleted with it", async () => {
-  const { stack, commands } = stackWith(0);
+test("a stack's settings say whether it may have resources, and are deleted with it", async (t) => {
+  const { stack, commands } = stackWith(t, 0);
   try {
     await stack.create({ "aws:region": "eu-west-1", "accept:stack": "empty" });
     assert.equal(
@@ -145,8 +145,18 @@ test("a stack's settings say whether it may have resources, and are deleted with
   }
 });
 
-test("a stack that cannot be made leaves nothing", async () => {
-  const { stack } = stackWith(1);
+test("the shell's Pulumi runs, even if Node's folder has another", async (t) => {
+  const { execPath } = process;
+  process.execPath = join(mkdtempSync(join(folder, "node-")), "node");
+  t.after(() => (process.execPath = execPath));
+  writeFileSync(join(process.execPath, "../pulumi"), "#!/bin/sh\nexit 1\n", { mode: 0o755 });
+  const { stack, commands } = stackWith(t, 0);
+  await stack.remove();
+  assert.deepEqual(commands(), ["stack rm"]);
+});
+
+test("a stack that cannot be made leaves nothing", async (t) => {
+  const { stack } = stackWith(t, 1);
   try {
     await assert.rejects(stack.create({ "accept:stack": "empty" }), /^Error: pulumi stack init /);
     assert.match(readFileSync(settingsFile, "utf8"), /accept:stack: empty/);
