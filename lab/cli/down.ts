@@ -13,16 +13,17 @@ import { ensureLabEnvironment } from "./environment.ts";
 import { killLeftoverPulumi } from "./leftovers.ts";
 import { acquireLabLock } from "./lock.ts";
 import { removeSideLabs } from "./sideLabs.ts";
-import { checkoutProjectName, getStackStatePath } from "./stackConfig.ts";
+import { checkoutProjectName, getStackSaltPath, getStackStatePath } from "./stackConfig.ts";
 import { StageRunner } from "./stages.ts";
 
-/** Lists only this project's stacks: other projects' stacks are removed with the lab's state. */
+/** Lists the stacks that the lab has created. All others are removed with the lab's state. */
 function listLabStacks(): string[] {
   const folder = dirname(getStackStatePath({ project: checkoutProjectName, stack: "any" }));
   if (!existsSync(folder)) return [];
   return readdirSync(folder)
     .filter((name) => name.endsWith(".json"))
-    .map((name) => name.slice(0, -".json".length));
+    .map((name) => name.slice(0, -".json".length))
+    .filter((stack) => existsSync(getStackSaltPath({ project: checkoutProjectName, stack })));
 }
 
 /** Tries `pulumi destroy` with a time limit, then removes the lab whatever state it is in. */

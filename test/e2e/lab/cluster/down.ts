@@ -1,7 +1,7 @@
 /** Tests the lab's size, `make down`, and the permissions that the whole run needed. */
 
 import assert from "node:assert/strict";
-import { closeSync, openSync, readFileSync } from "node:fs";
+import { closeSync, openSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { buildDeployPolicy } from "../../../../components/plan/policies/deployPolicies.ts";
@@ -9,7 +9,7 @@ import { takeLabInventory } from "../../../../lab/machines/inventory.ts";
 import { labRunFolder } from "../../../../lab/paths.ts";
 import { assertPolicyCoversCalls, labScope } from "../../../support/lab/deployRoles.ts";
 import { readCalls } from "../../security/recording.ts";
-import { make } from "../support.ts";
+import { make, repository } from "../support.ts";
 import { last, paste } from "./shared.ts";
 
 /** Adds these tests, in their order. */
@@ -34,6 +34,11 @@ export function downTests(): void {
 
   test("make down leaves nothing, and a second one has nothing to do", async (t) => {
     assert.equal(last.trim(), "make down");
+    // A killed `accept` leaves such a stack, which the lab has not created.
+    t.after(() => {
+      rmSync(join(repository, "Pulumi.by-hand.yaml"), { force: true });
+    });
+    await paste(['eval "$(make -s env)"', "pulumi stack init by-hand --no-select"], 60);
     // `make down` deletes the log, but an open file stays readable.
     callLog = openSync(join(labRunFolder, "calls.jsonl"), "r");
     t.diagnostic(`make down: ${(await paste([last], 120)).seconds.toFixed(1)} s`);
