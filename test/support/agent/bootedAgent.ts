@@ -37,7 +37,7 @@ export class BootedAgent {
   readonly #systemd: NodeJS.Timeout | undefined;
   #upkeep: ChildProcess | undefined;
 
-  /** With `runsUpkeep`, upkeep is started and stopped when the agent asks systemd for it. */
+  /** With `runsUpkeep`, upkeep is started when the agent asks systemd for it. */
   constructor(
     cluster: UpkeepCluster,
     name: string,
@@ -81,9 +81,7 @@ export class BootedAgent {
       const calls = this.calls().filter((call) => call.endsWith(" etcd-upkeep.service"));
       const verb = calls.slice(seen).at(-1)?.split(" ")[1];
       seen = calls.length;
-      if (isRunning(this.#upkeep)) {
-        if (verb === "stop") void kill(this.#upkeep, -1);
-      } else if (verb === "start") {
+      if (verb === "start" && !isRunning(this.#upkeep)) {
         const options = { env: this.#environment, stdio: "ignore", detached: true } as const;
         this.#upkeep = spawn(process.execPath, [this.#program, "upkeep"], options);
       }
