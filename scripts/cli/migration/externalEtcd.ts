@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
 import { createSecureContext } from "node:tls";
 import { errorMessage } from "../../../components/contract/util/errorMessage.ts";
 import { describeFailures } from "../../../components/contract/util/retry.ts";
-import { decodeText } from "../terminal/decodeText.ts";
+import { decodePem } from "../terminal/decodeText.ts";
 import { UsageError } from "../terminal/errors.ts";
 import {
   FailoverEtcdClient,
@@ -77,7 +77,7 @@ function readPemFile(variable: string, path: string): Buffer {
     const { code = "" } = error as NodeJS.ErrnoException;
     throw new UsageError(`${variable} does not name a file that can be read (${code})`);
   }
-  return Buffer.from(decodeText(bytes, `the file of ${variable}`));
+  return Buffer.from(decodePem(bytes, `the file of ${variable}`));
 }
 
 function readTlsFromEnv(

@@ -16,7 +16,7 @@ import {
   updateLockTtlSeconds,
 } from "../../../components/contract/names/updateLock.ts";
 import { findClientTls, type ClusterStackOutputs } from "../stack/outputs.ts";
-import { decodeText } from "../terminal/decodeText.ts";
+import { decodePem } from "../terminal/decodeText.ts";
 import { readRemoteProgram } from "../terminal/installation.ts";
 import { printProgress } from "../terminal/output.ts";
 import type { EtcdctlInvocation } from "./etcdctlArguments.ts";
@@ -113,7 +113,7 @@ export function collectTlsFiles(
   const files: Record<string, string> = {};
   for (const flag of flags) {
     const path = /^--(?:dest-)?(?:cacert|cert|key)=(.+)/s.exec(flag)?.[1];
-    if (path !== undefined && existsSync(path)) files[flag] = decodeText(readFileSync(path), path);
+    if (path !== undefined && existsSync(path)) files[flag] = decodePem(readFileSync(path), path);
   }
   const tls = findClientTls(stack);
   if (tls === undefined || flags.some((flag) => /^--(cert|key)=/.test(flag))) return files;

@@ -245,7 +245,7 @@ describe("the other etcd's address and certificates", () => {
     const file = join(folder, "ca.crt");
     writeFileSync(file, "\ufeff-----BEGIN CERTIFICATE-----\r\n", "utf16le");
     assert.throws(() => parseConnectionConfig("a:1", { ETCDCTL_CACERT: file }), {
-      message: "the file of ETCDCTL_CACERT is not UTF-8: save it as UTF-8",
+      message: "the file of ETCDCTL_CACERT is not UTF-8: save it as PEM, in UTF-8",
     });
     writeFileSync(file, "\ufeff-----BEGIN CERTIFICATE-----\r\n");
     const { credentials } = parseConnectionConfig("a:1", { ETCDCTL_CACERT: file });
