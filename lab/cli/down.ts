@@ -4,6 +4,7 @@ import { existsSync, readdirSync, rmSync } from "node:fs";
 import { dirname } from "node:path";
 import { execa } from "execa";
 import { progressReporter } from "../../scripts/cli/terminal/progress.ts";
+import { errorMessage } from "../host/errorMessage.ts";
 import { removeLabFromHost } from "../machines/clean.ts";
 import { labStateFolder } from "../paths.ts";
 import { repositoryRoot } from "../toolchain/engine.ts";
@@ -36,7 +37,13 @@ export async function runMakeDown(log: LineLogger): Promise<void> {
     if (findDaemonPid() !== undefined) {
       for (const stack of listLabStacks()) {
         await stages.run(`pulumi destroy (${stack})`, () =>
-          progressReporter.during("pulumi destroy", () => destroyStack(stack, log)),
+          progressReporter
+            .during("pulumi destroy", () => destroyStack(stack, log))
+            .catch((error: unknown) => {
+              log(
+                `   destroy did not finish (${errorMessage(error)}); removing the lab as a whole instead`,
+              );
+            }),
         );
       }
     }
@@ -76,8 +83,7 @@ async function destroyStack(stack: string, log: LineLogger): Promise<void> {
     },
   );
   if (result.exitCode === 0) return;
-  const reason = result.timedOut
-    ? "took longer than 35 s"
-    : (result.all.trim().split("\n").at(-1) ?? "");
-  log(`   destroy did not finish (${reason}); removing the lab as a whole instead`);
+  throw new Error(
+    result.timedOut ? "took longer than 35 s" : (result.all.trim().split("\n").at(-1) ?? ""),
+  );
 }

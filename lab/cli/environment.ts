@@ -19,6 +19,7 @@ import { getProviderBinaryPath } from "../toolchain/officialReleases.ts";
 import { resolveOfficialAwsProvider, officialProviderVariables } from "./officialProvider.ts";
 import {
   pulumiBackendFolder,
+  readStackFile,
   selectLabEtcdVersion,
   ensureLabArtifacts,
   checkoutProjectName,
@@ -105,14 +106,10 @@ exec ${quoteForShell(join(engine, "pulumi"))} "$@"
   );
 }
 
-/** Reads the Pulumi.<stack>.yaml that is tracked in git; empty if there is none. */
-function readTrackedConfig(stack: string): string {
-  const path = join(repositoryRoot, `Pulumi.${stack}.yaml`);
-  return existsSync(path) ? readFileSync(path, "utf8") : "";
-}
-
 export function readStackRegion(stack: string): string {
-  const parsed = parse(readTrackedConfig(stack)) as { config?: Record<string, unknown> } | null;
+  const parsed = parse(readStackFile(repositoryRoot, stack)) as {
+    config?: Record<string, unknown>;
+  } | null;
   const region = parsed?.config?.["aws:region"];
   return typeof region === "string" ? region : defaultRegion;
 }
@@ -201,7 +198,10 @@ export async function ensureLabEnvironment(
   const [engine] = await Promise.all([
     ensurePulumiCli(log),
     // Build the etcd and Node archives now, or the first `pulumi` command would appear to hang.
-    ensureLabArtifacts(selectLabEtcdVersion(readTrackedConfig(stack), checkoutProjectName), log),
+    ensureLabArtifacts(
+      selectLabEtcdVersion(readStackFile(repositoryRoot, stack), checkoutProjectName),
+      log,
+    ),
     needsBridge ? prepareProviderArguments("aws", log) : undefined,
   ]);
   const environment = buildLabEnvironment(stack, engine);

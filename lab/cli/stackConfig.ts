@@ -4,6 +4,8 @@ import { spawnSync } from "node:child_process";
 import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import { isMap, parse, parseDocument, type Document } from "yaml";
+import { decodeText } from "../../scripts/cli/terminal/decodeText.ts";
+import { errorMessage } from "../host/errorMessage.ts";
 import { labStateFolder } from "../paths.ts";
 import {
   defaultLabEtcdVersion,
@@ -48,6 +50,12 @@ export function getStackSaltPath(name: QualifiedStackName): string {
 
 interface StackConfigFile {
   readonly config?: Readonly<Record<string, unknown>>;
+}
+
+/** Reads a project's Pulumi.<stack>.yaml; empty if there is none. */
+export function readStackFile(folder: string, stack: string): string {
+  const path = join(folder, `Pulumi.${stack}.yaml`);
+  return existsSync(path) ? decodeText(readFileSync(path), path) : "";
 }
 
 function parseStackConfig(tracked: string): StackConfigFile {
@@ -192,8 +200,7 @@ export async function refreshMergedConfig(
     ? readFileSync(getStackSaltPath(name), "utf8")
     : undefined;
   if (salt === undefined && !existsSync(getStackStatePath(name))) return undefined;
-  const tracked = join(place.folder, `Pulumi.${stack}.yaml`);
-  const text = existsSync(tracked) ? readFileSync(tracked, "utf8") : "";
+  const text = readStackFile(place.folder, stack);
   const artifacts = await archives(
     selectLabEtcdVersion(text, project, readDeployedEtcdVersion(name, place.folder)),
     logToStderr,
@@ -207,10 +214,12 @@ export async function refreshMergedConfig(
 }
 
 if (import.meta.main) {
-  const file = await refreshMergedConfig(
-    process.argv.slice(2),
-    process.cwd(),
-    process.env["PULUMI_STACK"],
-  );
-  process.stdout.write(file ?? "");
+  try {
+    const args = process.argv.slice(2);
+    const file = await refreshMergedConfig(args, process.cwd(), process.env["PULUMI_STACK"]);
+    process.stdout.write(file ?? "");
+  } catch (error) {
+    logToStderr(`error: ${errorMessage(error)}`);
+    process.exitCode = 1;
+  }
 }

@@ -150,6 +150,20 @@ describe("the config that pulumi sees", () => {
     });
   }
 
+  test("is read with a byte order mark and CRLF, but only in UTF-8", async () => {
+    const other = join(scratch, "project-from-windows");
+    mkdirSync(other);
+    writeFileSync(join(other, "Pulumi.yaml"), "name: etcd-cluster\n");
+    const file = join(other, "Pulumi.dev.yaml");
+    const text = "\ufeffconfig:\r\n  etcd-cluster:size: 3\r\n";
+    writeFileSync(file, text);
+    assert.deepEqual(await seen(["up"], other, "dev"), expected);
+    writeFileSync(file, text, "utf16le");
+    await assert.rejects(seen(["up"], other, "dev"), {
+      message: `${file} is not UTF-8: save it as UTF-8`,
+    });
+  });
+
   test("is that of another project, once its stack exists", async () => {
     const foreign = join(scratch, "foreign");
     mkdirSync(foreign);
