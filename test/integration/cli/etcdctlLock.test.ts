@@ -391,7 +391,12 @@ describe(
     it("a lease whose renewals print too often for sshd to probe", async () => {
       const lease = (await cluster.etcdctl("lease", "grant", "2")).split(" ")[1] as string;
       const { link, waitForText } = await cluster.start(["lease", "keep-alive", lease]);
-      await waitForText("keepalived");
+      // The command can take longer to start than the lease lasts, so renew it until then.
+      const renewLease = () => cluster.etcdctl("lease", "keep-alive", "--once", lease);
+      const renewals = setInterval(() => void renewLease(), 500);
+      await waitForText("keepalived").finally(() => {
+        clearInterval(renewals);
+      });
       link.forgetConnections();
       await until("etcdctl has ended", () => findEtcdctl(lease) === undefined, 60, 200);
     });
