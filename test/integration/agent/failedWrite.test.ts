@@ -7,6 +7,7 @@
 import assert from "node:assert/strict";
 import { execFileSync, spawnSync } from "node:child_process";
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { readFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
@@ -14,6 +15,7 @@ import { LoopVolumeManager, toNvmeDevicePath } from "../../../lab/machines/disks
 import { scaleDeadline } from "../../support/deadline.ts";
 import { EtcdProcesses, type Member } from "../../support/etcd/etcdProcesses.ts";
 import { ensureDefaultEtcd } from "../../support/etcd/etcdPrograms.ts";
+import { eventually } from "../../support/poll.ts";
 
 process.env["ETCD_LAB_NAME"] = "fwrt";
 const base = mkdtempSync(join(tmpdir(), "etcd-failed-write-"));
@@ -110,15 +112,18 @@ describe("etcd after a write that its disk has failed", { timeout: scaleDeadline
     assert.equal(readFileSync(file, "utf8"), "old");
   });
 
-  it("keeps the cache after any other end, because a large database takes a minute to read", () => {
+  it("keeps the cache after any other end, because a large database takes a minute to read", async () => {
     const database = join(member.data, "member", "snap", "db");
-    const { length } = readFileSync(database);
     for (const result of ["success", "signal", "oom-kill"]) {
-      assert.equal(systemd("ExecStopPost", result) && systemd("ExecStartPre"), true);
-      assert.equal(
-        Number(run("fincore", "--bytes", "--noheadings", "--output=RES", database)),
-        length,
-      );
+      // The kernel may reclaim a page at any time. A unit that drops the cache fails every attempt.
+      await eventually(async () => {
+        const { length } = await readFile(database);
+        assert.equal(systemd("ExecStopPost", result) && systemd("ExecStartPre"), true);
+        assert.equal(
+          Number(run("fincore", "--bytes", "--noheadings", "--output=RES", database)),
+          length,
+        );
+      }, 5);
     }
   });
 });
