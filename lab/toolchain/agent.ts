@@ -32,6 +32,8 @@ export async function ensureBundlesBuilt(checkout: string = repositoryRoot): Pro
       stderr: "inherit",
     }),
   );
+  // Wait for both before reporting a failure, or the other build would overlap with a retry.
+  await Promise.allSettled(builds);
   await Promise.all(builds);
   mkdirSync(dirname(stamp), { recursive: true });
   writeFileSync(stamp, state());

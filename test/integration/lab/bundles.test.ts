@@ -56,3 +56,11 @@ test("a build that fails is tried again", async () => {
   await assert.rejects(builds(), /exit code 1/);
   await assert.rejects(builds(), /exit code 1/);
 });
+
+test("a build that fails is reported only when the other has ended", async () => {
+  const finish = `(await import("node:fs")).writeFileSync(${JSON.stringify(at("runs"))}, "ended");`;
+  write("scripts/build/agent.mjs", `await new Promise((done) => setTimeout(done, 500)); ${finish}`);
+  write("scripts/build/cli.mjs", "process.exitCode = 1;");
+  await assert.rejects(builds(), /exit code 1/);
+  assert.equal(readFileSync(at("runs"), "utf8"), "ended");
+});
