@@ -2,8 +2,8 @@
  * Tests that a running cluster of the previous release, with that release's stack file, data, an
  * operator, revoked keys and a hand-made user, goes to this release, back, and forward again, each
  * in one `pulumi up` under a writer, and that each release's command works on the other's cluster.
- * etcd restarts, because the releases compact differently; the last time, with compaction off, it
- * must not. In the end, it restores a backup and the log that the previous release wrote.
+ * No etcd restarts, and no client is disconnected. In the end, it restores a backup and the log
+ * that the previous release wrote.
  */
 
 import assert from "node:assert/strict";
@@ -26,7 +26,7 @@ import { readEtcdStarts, readOutputs, runFrom, type ShopOutputs } from "./people
 import { holdWatches } from "./people/watches.ts";
 import { readEtcdctlCommand, startWriter } from "./people/writer.ts";
 
-const release = { commit: "0bea9462", version: "0.5.0", etcdVersion: "3.7.4" } as const;
+const release = { commit: "ad63fc8a", version: "0.6.0", etcdVersion: "3.7.4" } as const;
 
 /** The project has the checkout's name, and the lab already has that project's stack `dev`. */
 const stackName = "upgrade";
@@ -203,36 +203,31 @@ example(
     // The log archive dates a write to within a few seconds.
     await sleep(5000);
     const beforeUpgrade = new Date().toISOString();
-    let before = await readLastingFacts(stack);
+    const before = await readLastingFacts(stack);
     // The stack has no machine for applications, so the writer borrows a member's address.
     const from = await findMachinePid(outputs.members[0]?.address ?? "");
     await sleep(5000);
     const writer = await startWriter(stack, from);
     context.after(writer.stop);
     await waitUntilRevocationsEnforced(outputs);
-    const moveTo = async (which: keyof typeof releases, restarts: boolean): Promise<void> => {
-      const startsBefore = await readEtcdStarts(outputs);
+    const startsBefore = await readEtcdStarts(outputs);
+    const moveTo = async (which: keyof typeof releases): Promise<void> => {
       installRelease(stack.folder, which);
       const { seconds } = await stack.up(1200);
       context.diagnostic(`up to the ${which} release took ${seconds.toFixed(0)} s`);
       await assertAgentsOf(releases[which], outputs);
       assert.deepEqual(await readLastingFacts(stack), before);
       assert.deepEqual(await listAccepting(), []);
-      const kept = (await readEtcdStarts(outputs)).filter((start) => startsBefore.includes(start));
-      assert.deepEqual(kept, restarts ? [] : startsBefore);
+      assert.deepEqual(await readEtcdStarts(outputs), startsBefore);
       await assertHandMadeUserWorks();
     };
 
-    await moveTo("current", true);
-    await assertCommandWorks(stack, earlier, release.version);
-    await moveTo("earlier", true);
-    await assertCommandWorks(stack, current, manifest.version);
-
-    await stack.set("compaction", "off");
-    await stack.up(1200);
-    before = { ...before, stackFile: readFileSync(join(stack.folder, stackFile), "utf8") };
     const assertStillConnected = await holdWatches(stack, context);
-    await moveTo("current", false);
+    await moveTo("current");
+    await assertCommandWorks(stack, earlier, release.version);
+    await moveTo("earlier");
+    await assertCommandWorks(stack, current, manifest.version);
+    await moveTo("current");
     // An agent that takes the upgrade for a loss of access closes the connections within 90 s.
     await sleep(90_000);
     await assertStillConnected();
