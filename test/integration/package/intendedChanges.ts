@@ -14,6 +14,7 @@ const releases = [
   "ef98a78",
   "ad8460f",
   "0bea946",
+  "ad63fc8",
 ];
 
 /** Whether a release is `last`, or an earlier one. */
@@ -39,7 +40,7 @@ interface Intended {
  * here with its reason.
  */
 const changesByLastRelease: Readonly<Record<string, readonly Intended[]>> = {
-  "0bea946": [
+  ad63fc8: [
     {
       op: "replace",
       type: "command:remote:Command",
@@ -76,6 +77,8 @@ const changesByLastRelease: Readonly<Record<string, readonly Intended[]>> = {
       names: /^etcd-backup-description$/,
       reason: "it names the artifacts, which `status` looks for",
     },
+  ],
+  "0bea946": [
     {
       op: "update",
       type: "aws:iam/rolePolicy:RolePolicy",

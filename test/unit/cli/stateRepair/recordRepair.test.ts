@@ -86,7 +86,7 @@ for (const file of readdirSync(pastFolder)) {
     const rebuilt = state.repair(...present);
     for (const kind of present) {
       // The resources do not show what the last completed run had, so only the next run records it.
-      const ofLastRun = ["run", "settings", "secretSettings", "inputs", "resourceIds"];
+      const ofLastRun = ["run", "settings", "secretSettings", "inputs", "resourceIds", "removed"];
       const expected = omit(before.find(kind).outputs, ...ofLastRun, "anyProcessor");
       assert.deepEqual(rebuilt[kind], {
         ...omit(rebuilt[kind], "rebootsByDefault", "metricsFollowMonitoring", "sshKeyGeneration"),

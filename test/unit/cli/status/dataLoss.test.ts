@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import { mkdtempSync, readdirSync, rmSync } from "node:fs";
+import { basename } from "node:path";
 import { after, before, beforeEach, test } from "node:test";
 import {
   buildLossNoticeKey,
@@ -157,9 +158,9 @@ test("a recovery from the bucket names the log's end, a lost generation and a re
 for (const file of readdirSync(pastLosses)) {
   test(`${file}: the notice of the recovery that took place is shown whole`, async () => {
     for (const [key, bytes] of readPastBucket(file, pastLosses)) s3.put(key, bytes);
-    const past = s3.json("control/cluster.json") as ClusterRecord & { source: { sha256: string } };
+    const past = s3.json("control/cluster.json") as ClusterRecord & { source: { key: string } };
     const keys = [...s3.objects.keys()];
-    const key = keys.find((each) => each.endsWith(`-g2-${past.source.sha256}.json`)) ?? "";
+    const key = keys.find((each) => each.endsWith(`-g2-${basename(past.source.key)}.json`)) ?? "";
     const [, member, , name = ""] = key.split("/");
     const at = parseInt(name, 10);
     assert.deepEqual(await readPossibleDataLoss(s3.client, "bucket", past, at + hourMs), [
