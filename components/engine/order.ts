@@ -54,11 +54,20 @@ export async function filterByResult(
   return resources.filter((_, index) => matches[index]);
 }
 
+/** Dozens of resources may wait for the same one, and reading its outputs is costly. */
+const resultByResource = new WeakMap<pulumi.Resource, Promise<RegistrationResult>>();
+
+export function readResult(resource: pulumi.Resource): Promise<RegistrationResult> {
+  const result = resultByResource.get(resource) ?? deriveResult(resource);
+  resultByResource.set(resource, result);
+  return result;
+}
+
 /**
  * Tells by its outputs what became of a resource. One that a flag kept from being created has only
  * its inputs as outputs, and a failed one has none. In a preview, every resource exists.
  */
-export async function readResult(resource: pulumi.Resource): Promise<RegistrationResult> {
+async function deriveResult(resource: pulumi.Resource): Promise<RegistrationResult> {
   await resolveIfKnown(resource.urn);
   if (pulumi.runtime.isDryRun() || !pulumi.CustomResource.isInstance(resource)) return "exists";
   const { id, outputs } = (await pulumi.runtime.serializeProperties("outputs", {
