@@ -3,6 +3,7 @@
  * of `pulumi up` that set those rules. Times are in milliseconds since 1970.
  */
 
+import { isDeepStrictEqual } from "node:util";
 import type { RemovedMembers } from "../../../../../components/contract/stored/runRecords.ts";
 import {
   buildBucketLifecycleRules,
@@ -28,6 +29,8 @@ export interface Version {
   readonly storedAt: number;
   tag?: { readonly key: string; readonly value: string };
   expiredAt?: number;
+  /** What the rules give it, until they or its tag change. */
+  days?: { readonly current: number; readonly noncurrent: number };
 }
 
 /** S3 adds a rule's days to a time, and rounds that up to midnight UTC. */
@@ -38,38 +41,43 @@ export class BucketModel {
   noncurrent: Version[] = [];
   /** Every version that has ever expired. */
   readonly expired: Version[] = [];
-  rules: readonly Rule[] = [];
+  #rules: readonly Rule[] = [];
 
   listVersions() {
     return [...this.current.values(), ...this.noncurrent];
   }
 
+  setRules(rules: readonly Rule[]) {
+    if (isDeepStrictEqual(rules, this.#rules)) return;
+    this.#rules = rules;
+    for (const version of this.listVersions()) version.days = undefined;
+  }
+
   /** Of several rules that match, the one with the fewest days counts. */
-  #findDays({ key, tag }: Version, read: (rule: Rule) => number | undefined) {
-    let days = Infinity;
-    for (const rule of this.rules) {
-      const { and, prefix = and?.prefix ?? "" } = rule.filter;
+  #findDays({ key, tag }: Version) {
+    let [current, noncurrent] = [Infinity, Infinity];
+    for (const { filter, expiration, noncurrentVersionExpiration } of this.#rules) {
+      const { and, prefix = and?.prefix ?? "" } = filter;
       const hasTag = and === undefined || (tag !== undefined && and.tags[tag.key] === tag.value);
-      if (hasTag && key.startsWith(prefix)) days = Math.min(days, read(rule) ?? Infinity);
+      if (!hasTag || !key.startsWith(prefix)) continue;
+      current = Math.min(current, expiration?.days ?? Infinity);
+      noncurrent = Math.min(noncurrent, noncurrentVersionExpiration?.noncurrentDays ?? Infinity);
     }
-    return days;
+    return { current, noncurrent };
   }
 
   applyRules(now: number) {
     for (const version of this.current.values()) {
-      const days = this.#findDays(version, (rule) => rule.expiration?.days);
-      if (now < addDays(version.storedAt, days)) continue;
+      version.days ??= this.#findDays(version);
+      if (now < addDays(version.storedAt, version.days.current)) continue;
       this.current.delete(version.key);
       version.expiredAt = now;
       this.noncurrent.push(version);
       this.expired.push(version);
     }
     this.noncurrent = this.noncurrent.filter((version) => {
-      const days = this.#findDays(
-        version,
-        (rule) => rule.noncurrentVersionExpiration?.noncurrentDays,
-      );
-      return now < addDays(version.expiredAt ?? now, days);
+      version.days ??= this.#findDays(version);
+      return now < addDays(version.expiredAt ?? now, version.days.noncurrent);
     });
   }
 }
@@ -92,11 +100,20 @@ export class ClusterBuckets {
   }
 
   put(key: string, storedAt: number, bytes = 0) {
-    for (const { current } of this.all) current.set(key, { key, storedAt, bytes });
+    for (const { current } of this.all)
+      current.set(key, {
+        key,
+        storedAt,
+        bytes,
+        tag: undefined,
+        expiredAt: undefined,
+        days: undefined,
+      });
   }
 
   tag(key: string, tag: NonNullable<Version["tag"]>) {
-    for (const { current } of this.all) Object.assign(current.get(key) ?? {}, { tag });
+    for (const { current } of this.all)
+      Object.assign(current.get(key) ?? {}, { tag, days: undefined });
   }
 
   applyRules(now: number) {
@@ -119,7 +136,7 @@ export class ClusterBuckets {
   }
 
   #setRules(removedMembers: readonly string[]) {
-    this.original.rules = buildBucketLifecycleRules(this.#keepDays, removedMembers);
-    this.replica.rules = buildReplicaLifecycleRules(this.#keepDays, removedMembers);
+    this.original.setRules(buildBucketLifecycleRules(this.#keepDays, removedMembers));
+    this.replica.setRules(buildReplicaLifecycleRules(this.#keepDays, removedMembers));
   }
 }
