@@ -30,7 +30,11 @@ describe("a client that redials", () => {
   async function connectClients(t: TestContext, count: number) {
     const address = allocateAddress();
     const sources = [allocateAddress(), allocateAddress(), allocateAddress()];
-    const server = createServer((socket) => socket.on("error", () => undefined));
+    let accepted = 0;
+    const server = createServer((socket) => {
+      accepted += 1;
+      socket.on("error", () => undefined).once("close", () => (accepted -= 1));
+    });
     await once(server.listen({ host: address, port: 2379, backlog: 4096 }), "listening");
     const clients = { open: new Set<Socket>(), cutOff: 0, isRedialing: true };
     const keepConnected = (source: string): void => {
@@ -40,8 +44,12 @@ describe("a client that redials", () => {
         if (clients.isRedialing) keepConnected(source);
       });
     };
+    // With a full accept queue, a client can be connected to nothing, and is then never cut off.
     const untilConnected = async (cutOff: number) =>
-      until("all are connected", () => clients.open.size === count && clients.cutOff >= cutOff);
+      until(
+        "all are connected",
+        () => accepted === count && clients.open.size === count && clients.cutOff >= cutOff,
+      );
     t.after(() => {
       clients.isRedialing = false;
       for (const socket of clients.open) socket.resetAndDestroy();

@@ -3,7 +3,6 @@
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { after, afterEach, before, beforeEach, describe, it } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
 import { EtcdLeaseInvalidError, GRPCUnavailableError, type Etcd3 } from "etcd3";
 import { OutcomeUnknown, type EtcdClient } from "../../../examples/client/etcdClient.ts";
 import { lead } from "../../../examples/client/leader.ts";
@@ -363,8 +362,12 @@ describe("leading", () => {
     const rival = await cluster.client({ tls: files, timing: fastTiming }, [far]);
     const seen = await client.get(`${wanted.key}/work`);
     const first = await lead(leader, wanted, ended.signal);
-    // Longer than the lease: it is renewed.
-    await sleep(1000 * wanted.leaseSeconds + 500);
+    // The leader's lease is renewed, so it outlives a younger one that is not.
+    const call = async (method: string, body: object) =>
+      (await cluster.etcd.call(far, method, body)) as { ID: string; TTL: string };
+    const { ID } = await call("lease/grant", { TTL: wanted.leaseSeconds });
+    const hasExpired = async () => (await call("lease/timetolive", { ID })).TTL === "-1";
+    await until("the other lease has expired", hasExpired, 10, 200);
     assert.equal(first.lost.aborted, false);
 
     const waiting = lead(rival, wanted, ended.signal);

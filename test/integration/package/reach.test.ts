@@ -1,8 +1,9 @@
 /** Runs scripts/machine/reach.mjs as Pulumi does. */
 
 import assert from "node:assert/strict";
+import { once } from "node:events";
 import { readFileSync } from "node:fs";
-import { createServer, type AddressInfo } from "node:net";
+import { createServer } from "node:net";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 
@@ -50,13 +51,14 @@ async function reach(port: number, closedSeconds = 4): Promise<string> {
   }
 }
 
-void test("a bastion that refuses while it boots is waited for", async () => {
+void test("a bastion that hangs up while it boots is waited for", async () => {
   const port = await reservePort();
-  const server = createServer((socket) => socket.end("SSH-2.0-OpenSSH_10.0\r\n"));
-  setTimeout(() => server.listen(port, "127.0.0.1"), 2000);
+  const greetings = ["", "SSH-2.0-OpenSSH_10.0\r\n"];
+  const server = createServer((socket) => socket.end(greetings.shift() ?? ""));
+  await once(server.listen(port, "127.0.0.1"), "listening");
   try {
     assert.equal(await reach(port, scaleDeadline(10)), "");
-    assert.equal((server.address() as AddressInfo).port, port);
+    assert.deepEqual(greetings, []);
   } finally {
     server.close();
   }

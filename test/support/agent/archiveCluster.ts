@@ -29,6 +29,8 @@ export function setUpArchiveCluster(folder: string, programs: string) {
   const s3 = new FakeS3();
   const { bucket } = s3;
   const output: string[] = [];
+  /** A time for each round in which an upload has caught up with its etcd. */
+  const caughtUpTimes: number[] = [];
   const ending = new AbortController();
   const keeping: Promise<void>[] = [];
   before(async () => s3.start());
@@ -52,6 +54,7 @@ export function setUpArchiveCluster(folder: string, programs: string) {
           logFolder: join(member.data, "member", "wal"),
           status: async () => queryStatus(etcd, member),
           say: (line) => output.push(line),
+          reached: (at) => Promise.resolve(void caughtUpTimes.push(at)),
           signal: ending.signal,
         }).catch((error: unknown) => output.push(String(error)));
         await sleep(100);
@@ -161,6 +164,7 @@ export function setUpArchiveCluster(folder: string, programs: string) {
     ((await etcd.call(member, "lease/grant", { TTL })) as { ID: string }).ID;
 
   return {
+    caughtUpTimes,
     etcd,
     s3,
     bucket,

@@ -39,3 +39,4 @@ export * from "../../../scripts/agent/rollout/updateLock.ts";
 export * from "../../../scripts/agent/member/observeEtcd.ts";
 export * from "../../../scripts/agent/adapters/volume/stagedSource.ts";
 export * from "../../../scripts/agent/adapters/machine/recoveryStep.ts";
+export * from "../../../scripts/agent/upkeep/nearQuota.ts";

@@ -9,7 +9,6 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "n
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, it } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
 import { readDatabase } from "../../../../scripts/agent/adapters/datadir/database.ts";
 import { readWal } from "../../../../scripts/agent/adapters/datadir/wal/log.ts";
 import { attachArchivedLog } from "../../../../scripts/agent/archive/list.ts";
@@ -34,6 +33,7 @@ const options = ["--snapshot-count", "50"];
 await forEachMinor((version, programs) => {
   const folder = join(base, version);
   const {
+    caughtUpTimes,
     etcd,
     s3,
     bucket,
@@ -102,7 +102,13 @@ await forEachMinor((version, programs) => {
 
     // Without writes, nothing is put.
     const quiet = s3.puts.length;
-    await sleep(2500);
+    // Only an upload whose member is reported as the leader tells of its rounds.
+    const reported = { member: leader.name, leader: leader.name, generation: 1 };
+    const report = buildLeaderReportKey({ ...reported, term: Number(raftTerm) });
+    s3.objects.set(report, Buffer.alloc(0));
+    const lastRound = caughtUpTimes.length + 3;
+    await until("the upload has looked three more times", () => caughtUpTimes.length >= lastRound);
+    s3.objects.delete(report);
     assert.equal(s3.puts.length, quiet);
 
     for (const member of members) await etcd.stop(member, "SIGKILL");

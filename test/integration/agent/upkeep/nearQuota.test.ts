@@ -8,12 +8,15 @@ import { execFileSync } from "node:child_process";
 import { once } from "node:events";
 import { mkdirSync, rmSync, statfsSync } from "node:fs";
 import { join } from "node:path";
-import { describe, it, type TestContext } from "node:test";
+import { describe, it, mock, type TestContext } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Etcd3 } from "etcd3";
+import { buildMachineIdentity } from "../../../support/agent/agentClients.ts";
+import { loadAgentAtRoot } from "../../../support/agent/agentLibrary.ts";
 import { BootedAgent } from "../../../support/agent/bootedAgent.ts";
 import { UpkeepCluster } from "../../../support/agent/upkeepCluster.ts";
 import { connectToFirstMember } from "../../../support/agent/usageCommand.ts";
+import { scaleDeadline } from "../../../support/deadline.ts";
 import { eventually, until, waitFor } from "../../../support/poll.ts";
 import { beforeRelease } from "../../../support/repetitions.ts";
 
@@ -107,6 +110,28 @@ function readEvents({ cloud }: UpkeepCluster): string {
     .join();
 }
 
+/**
+ * Runs the agent's round on m1 and m2 in this process. Its return shows that both have decided,
+ * which an agent that decides to wait does not show.
+ */
+async function runDefragmentingRounds(cluster: UpkeepCluster): Promise<void> {
+  for (const name of ["m1", "m2"]) {
+    const agent = loadAgentAtRoot(cluster.root(name));
+    const machine = buildMachineIdentity(agent, name, cluster.cloud.client);
+    const status = await agent.withEtcdClient(
+      cluster.addressOf(name),
+      scaleDeadline(5000),
+      (etcd) => etcd.status(),
+    );
+    const preventer = new agent.NoSpacePreventer(machine);
+    // A forecast needs a sample that is ten seconds old.
+    const earlier = performance.now() - 10_000;
+    mock.method(performance, "now", () => earlier, { times: 1 });
+    await preventer.round(status);
+    await preventer.round(status);
+  }
+}
+
 describe("near the quota", { concurrency: true }, () => {
   for (const [size, what] of [
     [1, "a cluster of one"],
@@ -164,7 +189,7 @@ describe("near the quota", { concurrency: true }, () => {
     const id = BigInt((await client.maintenance.status()).header.member_id).toString(16);
     await cluster.etcdctl(await cluster.leader(), "move-leader", id);
     await startAgents();
-    await sleep(12_000);
+    await runDefragmentingRounds(cluster);
     assert.deepEqual(await readMetric(defragmentations), [0, 0]);
 
     const snapshot = (await client.maintenance.snapshot()) as unknown as NodeJS.ReadableStream;
@@ -178,8 +203,10 @@ describe("near the quota", { concurrency: true }, () => {
     rmSync(ballast);
     await eventually(async () => {
       assert.deepEqual(await readMetric(defragmentations), [0, 1]);
+      // While m2 has the lock, m1 would wait for that, and not for the snapshot.
+      assert.equal(await client.get("etcd-cluster/turn"), null);
     });
-    await sleep(12_000);
+    await runDefragmentingRounds(cluster);
     assert.deepEqual(await readMetric("etcd_disk_defrag_inflight"), [0, 0]);
     assert.equal(await cluster.leader(), "m1");
 

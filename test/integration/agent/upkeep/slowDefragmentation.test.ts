@@ -9,9 +9,9 @@ import { once } from "node:events";
 import { existsSync, mkdirSync, readFileSync, rmSync, statfsSync } from "node:fs";
 import { connect, createServer, type AddressInfo } from "node:net";
 import { join } from "node:path";
+import { createInterface } from "node:readline";
 import { describe, it, type TestContext } from "node:test";
 import { pipeline } from "node:stream";
-import { setTimeout as sleep } from "node:timers/promises";
 import { connect as connectTls } from "node:tls";
 import { Etcd3 } from "etcd3";
 import { BootedAgent } from "../../../support/agent/bootedAgent.ts";
@@ -132,7 +132,10 @@ describe("NOSPACE", () => {
     const json = await cluster.etcdctl(leader, "get", "a", "-w", "json");
     const { header } = JSON.parse(json) as { header: { revision: number } };
     await cluster.etcdctl(leader, "compact", String(header.revision));
-    await sleep(12_000);
+    const countRounds = () => Number(/"failedCures":(\d+)/.exec(steps.readProblems())?.[1]);
+    // The first of them may have begun before the compaction.
+    const lastRound = countRounds() + 2;
+    await until("the leader's agent has tried twice more", () => countRounds() >= lastRound, 60);
     const count = "etcd_disk_backend_defrag_duration_seconds_count";
     assert.equal(await steps.readMetric(other, count), 0);
     assert.equal(await steps.readMetric(leader, count), 0);
@@ -173,8 +176,10 @@ describe("NOSPACE", () => {
         "keep-alive",
         lease,
       ],
-      { stdio: "ignore" },
+      { stdio: ["ignore", "pipe", "ignore"] },
     );
+    let renewals = 0;
+    createInterface({ input: keeper.stdout }).on("line", () => (renewals += 1));
     context.after(() => {
       keeper.kill();
       balancer.close();
@@ -191,7 +196,10 @@ describe("NOSPACE", () => {
         throw new Error(`${[...finish.keys()].join()} are left; ${steps.readProblems()}`);
       });
       steps.signal("SIGCONT", name);
-      await sleep(13_000);
+      // etcdctl renews after a third of the lease's time, so four renewals span all of it.
+      const lastRenewal = renewals + 4;
+      const isOver = () => renewals >= lastRenewal || keeper.exitCode !== null;
+      await until("the lease has outlived its time", isOver, 30);
       assert.equal(await steps.readMetric(name, "etcd_server_is_leader"), 0);
       finish.get(name)?.();
       finish.delete(name);
