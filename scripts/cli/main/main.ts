@@ -1,23 +1,6 @@
-/** The entry point of `etcd-cluster`. Commands are imported lazily, so that `--help` is fast. */
+/** The entry point of `etcd-cluster`. */
 
-import { CommanderError } from "commander";
 import { runCliMain } from "../terminal/errors.ts";
-import { exitCodes } from "../terminal/output.ts";
-import { createCliProgram } from "./program.ts";
+import { runCommandLine } from "./commandLine.ts";
 
-await runCliMain(async () => {
-  try {
-    await createCliProgram().parseAsync();
-    return Number(process.exitCode ?? exitCodes.ok);
-  } catch (error) {
-    if (!(error instanceof CommanderError)) {
-      const { addStackFlagsToCommands } = await import("../stack/suggestedCommands.ts");
-      // Assigning to `message` would throw for a DOMException, which has only a getter.
-      if (error instanceof Error)
-        Object.defineProperty(error, "message", { value: addStackFlagsToCommands(error.message) });
-      throw error;
-    }
-    // Commander has already printed the help or the usage error.
-    return error.exitCode === 0 ? exitCodes.ok : exitCodes.usage;
-  }
-});
+await runCliMain(runCommandLine);

@@ -10,7 +10,6 @@ import { join } from "node:path";
 import { after, test } from "node:test";
 import { gzipSync } from "node:zlib";
 import type { BucketLocationConstraint } from "@aws-sdk/client-s3";
-import { execa } from "execa";
 import { buildPhysicalNames } from "../../../components/contract/names/names.ts";
 import { bucketKeys } from "../../../components/contract/names/storage.ts";
 import { buildEventObjectKey } from "../../../components/contract/stored/events.ts";
@@ -19,7 +18,7 @@ import { buildViewerPolicy } from "../../../components/plan/policies/peoplePolic
 import { labAccountId, labAdminCredentials } from "../../../lab/paths.ts";
 import { createRoleSession } from "../../support/lab/deployRoles.ts";
 import { createAwsClients, region, startTestLab } from "../../support/lab/frontSupport.ts";
-import { shippedCommand } from "../../support/shippedCommand.ts";
+import { callCli } from "../../support/inProcess/programs.ts";
 
 const lab = await startTestLab();
 after(() => lab.stop());
@@ -76,8 +75,8 @@ async function run(line: string, variables: object = {}) {
     AWS_SECRET_ACCESS_KEY: labAdminCredentials.secretAccessKey,
     ...variables,
   };
-  const place = { cwd, env, extendEnv: false, reject: false };
-  const ran = await execa(process.execPath, [shippedCommand, ...line.split(" ")], place);
+  const place = { cwd, env, extendEnv: false };
+  const ran = await callCli(line.split(" "), place);
   return { answer: { code: ran.exitCode, stdout: ran.stdout, stderr: ran.stderr }, cwd };
 }
 

@@ -15,6 +15,7 @@ import { ensureDefaultEtcd } from "../../support/etcd/etcdPrograms.ts";
 import { prepareTlsListener } from "../../support/etcd/tlsFlags.ts";
 import { buildStateWithOutputs, outputs } from "../../support/operatorStack.ts";
 import { poll } from "../../support/poll.ts";
+import { callCli } from "../../support/inProcess/programs.ts";
 import { shippedCommand } from "../../support/shippedCommand.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "etcd-move-command-"));
@@ -112,10 +113,8 @@ const movingOut = ["out", "--confirm", "dev"];
 
 /** Runs `migrate`, and returns its standard error without the line that names the target. */
 async function moving(...args: readonly string[]) {
-  const { exitCode, stderr } = await execa(process.execPath, [shippedCommand, "migrate", ...args], {
+  const { exitCode, stderr } = await callCli(["migrate", ...args], {
     env: environment,
-    reject: false,
-    stdin: "ignore",
   });
   return { exitCode, stderr: stderr.replace(/^target: .*\n/, "") };
 }

@@ -4,10 +4,9 @@ import assert from "node:assert/strict";
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, test } from "node:test";
-import { execa } from "execa";
 import { UpkeepCluster } from "../../support/agent/upkeepCluster.ts";
 import { buildStateWithOutputs, hostKey, outputs } from "../../support/operatorStack.ts";
-import { shippedCommand } from "../../support/shippedCommand.ts";
+import { callCli } from "../../support/inProcess/programs.ts";
 
 const cluster = new UpkeepCluster(3, 2 ** 26);
 await cluster.start();
@@ -56,13 +55,13 @@ async function runVerify(seconds: number, variables: Record<string, string> = {}
   for (const file of [callsFile, ...names.map(getHashesFile)]) rmSync(file, { force: true });
   if (shared !== undefined) writeFileSync(getHashesFile("m1"), shared);
   const before = await Promise.all(names.map(countHashes));
-  const argv = [shippedCommand, "verify", "--json", "--timeout-seconds", String(seconds)];
+  const argv = ["verify", "--json", "--timeout-seconds", String(seconds)];
   const env = {
     ...cluster.environment("m1"),
     ...variables,
     PATH: `${bin}:${process.env["PATH"] ?? ""}`,
   };
-  const { exitCode, stdout } = await execa(process.execPath, argv, { env, reject: false });
+  const { exitCode, stdout } = await callCli(argv, { env });
   const { members } = JSON.parse(stdout) as { members: { failure?: string }[] };
   const hashes = await Promise.all(
     names.map(async (name, at) => (await countHashes(name)) - (before[at] ?? NaN)),

@@ -6,6 +6,7 @@ import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { execa } from "execa";
+import { nodeCompileCacheFolder } from "../../../lab/paths.ts";
 import { fakeMountedVolume } from "./agentMachine.ts";
 import type { UpkeepCluster } from "./upkeepCluster.ts";
 
@@ -65,6 +66,8 @@ export class BootedAgent {
     this.#program = program;
     this.#environment = {
       ...cluster.environment(name),
+      // On a machine, the launcher gives every start of the agent a compile cache.
+      NODE_COMPILE_CACHE: nodeCompileCacheFolder,
       PATH: `${this.at("bin")}:${process.env["PATH"] ?? ""}`,
     };
     this.process = spawn(process.execPath, [this.#program, "boot"], {

@@ -18,7 +18,6 @@ import {
 import { computeCacheKey, ensureCacheEntry } from "../../../lab/toolchain/cacheEntry.ts";
 import { buildRevocationList } from "../../../scripts/agent/adapters/machine/revocationList.ts";
 import type { ClusterRecord } from "../../../scripts/agent/cluster/record.ts";
-import { hasStaleAgent } from "../../../scripts/program/agentSources.ts";
 import { config } from "../../unit/agent/config.ts";
 import { scaleDeadline } from "../deadline.ts";
 import { EtcdProcesses, type Member } from "../etcd/etcdProcesses.ts";
@@ -28,6 +27,7 @@ import {
   buildClientFlags,
   writeTlsFiles,
 } from "../etcd/tlsFlags.ts";
+import { callAgent } from "../inProcess/programs.ts";
 import { eventually } from "../poll.ts";
 import { createTestCa, type TestCa } from "./testCertificates.ts";
 import { UpkeepCloud } from "./upkeepCloud.ts";
@@ -111,13 +111,8 @@ export class UpkeepCluster {
     }));
   }
 
-  /**
-   * Builds the agent if its sources have changed, starts the stand-in and the etcds, and waits
-   * until they serve.
-   */
+  /** Starts the stand-in and the etcds, and waits until they serve. */
   async start(): Promise<void> {
-    if (hasStaleAgent(repository))
-      await execa(process.execPath, [join(repository, "scripts", "build", "agent.mjs")]);
     const archive = join(repository, "components", "dist", "agent.tar.gz");
     // Node's compile cache goes by a file's real path, so all tests run the same copy.
     const unpack = async (folder: string): Promise<void> => {
@@ -267,8 +262,14 @@ export class UpkeepCluster {
     };
   }
 
-  /** Runs the delivered agent on a member's machine. */
+  /** Runs a command of the agent on a member's machine; in this process, if the clock is right. */
   async agent(name: string, ...args: string[]) {
+    if (this.clockAheadHours !== 0) return this.startAgent(name, ...args);
+    return callAgent(this.agentProgram, args, { env: this.environment(name) });
+  }
+
+  /** Runs the delivered agent in a process of its own, for a test that kills it or takes locks. */
+  async startAgent(name: string, ...args: string[]) {
     return execa(process.execPath, [this.agentProgram, ...args], {
       reject: false,
       timeout: scaleDeadline(120_000),

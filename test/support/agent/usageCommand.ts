@@ -3,10 +3,9 @@
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Etcd3 } from "etcd3";
-import { execa } from "execa";
 import { buildStateWithOutputs, outputs } from "../operatorStack.ts";
 import type { UpkeepCluster } from "./upkeepCluster.ts";
-import { shippedCommand } from "../shippedCommand.ts";
+import { callCli } from "../inProcess/programs.ts";
 
 /** A client of m1 that takes binary keys, and is faster than etcdctl. */
 export function connectToFirstMember(cluster: UpkeepCluster): Etcd3 {
@@ -38,9 +37,7 @@ words = [word.replace("$$", "$") for word in argv[argv.index("usage"):]]
 os.execv("${process.execPath}", ["node", "${cluster.agentProgram}", *words])
 `;
   writeFileSync(join(bin, "ssh"), ssh, { mode: 0o700 });
-  return execa(process.execPath, ["--no-warnings", shippedCommand, "usage", ...args], {
-    reject: false,
-    stdin: "ignore",
+  return callCli(["usage", ...args], {
     env: {
       ...cluster.environment("m1"),
       AWS_EC2_METADATA_DISABLED: "true",

@@ -37,6 +37,7 @@ import { allocateAddress, allocateRoster } from "./addresses.ts";
 import { EtcdProcesses } from "./etcdProcesses.ts";
 import { ensureDefaultEtcd, ensureEtcdVersion } from "./etcdPrograms.ts";
 import { prepareTlsListener } from "./tlsFlags.ts";
+import { callCli } from "../inProcess/programs.ts";
 import { shippedCommand } from "../shippedCommand.ts";
 
 const callerIdentity =
@@ -332,26 +333,21 @@ sys.exit(code)
       await etcd.restore(snapshot, member, ["--bump-revision=1000000000000", "--mark-compacted"]);
       await beginGeneration();
     },
-    /** Runs `etcd-cluster`, after a module with the code `preload`. */
-    async run(args: readonly (string | number)[], preload = "", input?: string) {
+    /** Runs `etcd-cluster`. With `preload`, a process of its own runs that code first. */
+    async run(args: readonly (string | number)[], preload = "", input = "") {
+      const env = {
+        AWS_EC2_METADATA_DISABLED: "true",
+        AWS_ENDPOINT_URL: s3.endpoint,
+        AWS_ENDPOINT_URL_STS: `http://127.0.0.1:${(sts.address() as AddressInfo).port}`,
+        AWS_REGION: "eu-central-1",
+        AWS_ACCESS_KEY_ID: "test",
+        AWS_SECRET_ACCESS_KEY: "test",
+        PATH: `${folder}/bin:${process.env["PATH"] ?? ""}`,
+      };
+      if (preload === "") return callCli(args.map(String), { env, input });
       const before = `--import=data:text/javascript,${encodeURIComponent(preload)}`;
-      return execa(
-        process.execPath,
-        ["--no-warnings", before, shippedCommand, ...args.map(String)],
-        {
-          reject: false,
-          ...(input === undefined ? { stdin: "ignore" } : { input }),
-          env: {
-            AWS_EC2_METADATA_DISABLED: "true",
-            AWS_ENDPOINT_URL: s3.endpoint,
-            AWS_ENDPOINT_URL_STS: `http://127.0.0.1:${(sts.address() as AddressInfo).port}`,
-            AWS_REGION: "eu-central-1",
-            AWS_ACCESS_KEY_ID: "test",
-            AWS_SECRET_ACCESS_KEY: "test",
-            PATH: `${folder}/bin:${process.env["PATH"] ?? ""}`,
-          },
-        },
-      );
+      const words = ["--no-warnings", before, shippedCommand, ...args.map(String)];
+      return execa(process.execPath, words, { env, input, reject: false });
     },
     async stop(): Promise<void> {
       await stopArchive();

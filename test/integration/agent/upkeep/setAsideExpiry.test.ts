@@ -144,10 +144,10 @@ describe("the data that a restore has replaced", { timeout }, () => {
   it("then goes as a whole, wherever the agent dies", async () => {
     cluster.clockAheadHours = 49;
     arm("expire:rename:before");
-    assert.equal((await cluster.agent("m1", "upkeep")).signal, "SIGKILL");
+    assert.equal((await cluster.startAgent("m1", "upkeep")).signal, "SIGKILL");
     assert.deepEqual(listFolders(), [kept, marked]);
     arm("expire:rename:after");
-    assert.equal((await cluster.agent("m1", "upkeep")).signal, "SIGKILL");
+    assert.equal((await cluster.startAgent("m1", "upkeep")).signal, "SIGKILL");
     assert.deepEqual(listFolders(), [kept]);
     assert.equal(readMark("scratch/expired"), marked);
     assert.deepEqual((await cluster.upkeep("m1")).problems, {});

@@ -11,7 +11,6 @@ import { join } from "node:path";
 import { after, test, type TestContext } from "node:test";
 import { AutoScaling } from "@aws-sdk/client-auto-scaling";
 import { EC2 } from "@aws-sdk/client-ec2";
-import { execa } from "execa";
 import { stringify } from "yaml";
 import {
   runDetachedProcess,
@@ -31,7 +30,7 @@ import { repositoryRoot as project } from "../../../../lab/toolchain/engine.ts";
 import { buildInitialStackConfig } from "../../../../scripts/accept/settings.ts";
 import { scaleDeadline } from "../../../support/deadline.ts";
 import { until } from "../../../support/poll.ts";
-import { shippedCommand } from "../../../support/shippedCommand.ts";
+import { callCli } from "../../../support/inProcess/programs.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "etcd-accept-"));
 after(() => {
@@ -198,21 +197,16 @@ test("--clean removes what a killed run left, and names the runs that it leaves 
     for (const [name, config] of Object.entries(runs)) {
       writeFileSync(fileOfRun(name), stringify({ config }));
     }
-    const { stdout, exitCode } = await execa(
-      process.execPath,
-      [shippedCommand, "accept", "--clean"],
-      {
-        cwd: folder,
-        reject: false,
-        env: {
-          PATH: `${bin}:${process.env["PATH"] ?? ""}`,
-          AWS_ENDPOINT_URL: `http://127.0.0.1:${port}`,
-          AWS_PROFILE: undefined,
-          AWS_ACCESS_KEY_ID: "x",
-          AWS_SECRET_ACCESS_KEY: "x",
-        },
+    const { stdout, exitCode } = await callCli(["accept", "--clean"], {
+      cwd: folder,
+      env: {
+        PATH: `${bin}:${process.env["PATH"] ?? ""}`,
+        AWS_ENDPOINT_URL: `http://127.0.0.1:${port}`,
+        AWS_PROFILE: undefined,
+        AWS_ACCESS_KEY_ID: "x",
+        AWS_SECRET_ACCESS_KEY: "x",
       },
-    );
+    });
     assert.match(stdout, /^the run accept-00000001 was killed; what it left in eu-west-1 is rem/m);
     assert.match(stdout, /^the run accept-00000002 is left alone: it still runs, as process/m);
     assert.match(stdout, /^the run accept-00000003 is left alone: it was started on elsewhere/m);

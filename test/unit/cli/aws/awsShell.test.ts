@@ -19,6 +19,7 @@ import { description } from "../../../support/operatorStack.ts";
 import { poll } from "../../../support/poll.ts";
 import { needs } from "../../../support/programs.ts";
 import { production, staging, startShell, stateIn } from "../twoAccounts.ts";
+import { callCli } from "../../../support/inProcess/programs.ts";
 import { shippedCommand } from "../../../support/shippedCommand.ts";
 
 const shell = await startShell();
@@ -86,8 +87,11 @@ const inShell = (variables: object) =>
     extendEnv: false,
     reject: false,
   }) as const;
+/** Node reads NODE_EXTRA_CA_CERTS only when a process starts. */
 const run = async (line: string, variables: object) =>
-  execa(process.execPath, [shippedCommand, ...line.split(" ")], inShell(variables));
+  "NODE_EXTRA_CA_CERTS" in variables
+    ? execa(process.execPath, [shippedCommand, ...line.split(" ")], inShell(variables))
+    : callCli(line.split(" "), inShell(variables));
 const keysOf = (account: string) => ({ AWS_ACCESS_KEY_ID: account, AWS_SECRET_ACCESS_KEY: "s" });
 const listChanges = () => shell.calls.filter((call) => /Update|Delete/.test(call));
 const unfencedBy = (accessKey: string) => [`${accessKey} eu-central-1 UpdateAutoScalingGroup`];

@@ -3,8 +3,7 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { after, beforeEach, test } from "node:test";
-import { execa } from "execa";
-import { shippedCommand } from "../../../support/shippedCommand.ts";
+import { callCli } from "../../../support/inProcess/programs.ts";
 import { startShellWithBucket } from "../shellWithBucket.ts";
 import { production, staging } from "../twoAccounts.ts";
 
@@ -20,8 +19,8 @@ const commands = ["backup list", "backup download", "logs m1", "events"];
 
 async function run(line: string, variables: object = {}) {
   const env = { ...shell.variables, ...variables };
-  const place = { env, extendEnv: false, cwd: shell.file("."), reject: false };
-  return execa(process.execPath, [shippedCommand, ...line.split(" ")], place);
+  const place = { env, extendEnv: false, cwd: shell.file(".") };
+  return callCli(line.split(" "), place);
 }
 
 test("in a project of another account, --from runs no Pulumi, writes nothing, and says so", async () => {

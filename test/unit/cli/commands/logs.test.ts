@@ -4,13 +4,12 @@ import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { after, beforeEach, test } from "node:test";
 import { gzipSync } from "node:zlib";
-import { execa } from "execa";
 import { decodeRemoteArgv } from "../../../../components/contract/api/agentWire.ts";
 import {
   buildLogKey,
   maxLogUploadBytes,
 } from "../../../../components/contract/stored/memberLogs.ts";
-import { shippedCommand } from "../../../support/shippedCommand.ts";
+import { callCli } from "../../../support/inProcess/programs.ts";
 import { currentMachine as current, startShellWithBucket } from "../shellWithBucket.ts";
 
 const shell = await startShellWithBucket();
@@ -58,8 +57,8 @@ const breakSsh = () => {
 };
 
 async function run(line: string) {
-  const place = { env: shell.variables, extendEnv: false, reject: false };
-  const ran = await execa(process.execPath, [shippedCommand, ...line.split(" ")], place);
+  const place = { env: shell.variables, extendEnv: false };
+  const ran = await callCli(line.split(" "), place);
   return { code: ran.exitCode, lines: ran.stdout.split("\n"), stderr: ran.stderr };
 }
 

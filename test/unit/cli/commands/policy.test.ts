@@ -2,17 +2,15 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { execa } from "execa";
 import {
   buildDeployPolicy,
   buildPreviewPolicy,
 } from "../../../../components/plan/policies/deployPolicies.ts";
-import { shippedCommand } from "../../../support/shippedCommand.ts";
+import { callCli } from "../../../support/inProcess/programs.ts";
 
 const runCli = (line: string) =>
-  execa(process.execPath, ["--no-warnings", shippedCommand, ...line.split(/\s+/)], {
+  callCli(line.split(/\s+/), {
     extendEnv: false,
-    reject: false,
   });
 const accountId = "123456789012";
 

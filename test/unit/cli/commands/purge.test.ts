@@ -2,7 +2,6 @@
 
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
-import { execa } from "execa";
 import { buildPhysicalNames } from "../../../../components/contract/names/names.ts";
 import { ownerTagKeys } from "../../../../components/contract/names/tags.ts";
 import {
@@ -10,7 +9,7 @@ import {
   filterClusterBuckets,
   filterRegionalCopies,
 } from "../../../../scripts/cli/commands/purge.ts";
-import { shippedCommand } from "../../../support/shippedCommand.ts";
+import { callCli } from "../../../support/inProcess/programs.ts";
 import { staging, startShell } from "../twoAccounts.ts";
 
 const shell = await startShell();
@@ -51,10 +50,9 @@ async function runPurge(
 
 async function executePurge() {
   const line = `purge dev --region eu-central-1 --account ${staging} --confirm dev`;
-  return execa(process.execPath, [shippedCommand, ...line.split(" ")], {
+  return callCli(line.split(" "), {
     env: { ...shell.variables, AWS_PROFILE: "staging" },
     extendEnv: false,
-    reject: false,
   });
 }
 

@@ -2,10 +2,9 @@
 
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
-import { execa } from "execa";
 import { restartCachingClientsAdvice as advice } from "../../../../scripts/cli/terminal/advice.ts";
 import { needs } from "../../../support/programs.ts";
-import { shippedCommand } from "../../../support/shippedCommand.ts";
+import { callCli } from "../../../support/inProcess/programs.ts";
 import { sourceKey as copy, startScriptedMember } from "../scriptedMember.ts";
 
 const member = await startScriptedMember();
@@ -18,11 +17,10 @@ const python = needs("python3");
 /** Returns the exit code, and for both outputs how often each has the advice, and its last line. */
 async function runRestore(line: string, facts: object = {}) {
   member.reset(facts);
-  const { exitCode, stdout, stderr } = await execa(
-    process.execPath,
-    ["--no-warnings", shippedCommand, "restore", ...line.split(" ")],
-    { env: member.variables, extendEnv: false, reject: false },
-  );
+  const { exitCode, stdout, stderr } = await callCli(["restore", ...line.split(" ")], {
+    env: member.variables,
+    extendEnv: false,
+  });
   const counts = [stdout, stderr].map((text) => text.split(advice).length - 1);
   const endsWithAdvice = stderr.endsWith(advice);
   return { seen: { exitCode, counts, endsWithAdvice }, stdout, stderr };

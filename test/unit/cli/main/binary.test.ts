@@ -33,6 +33,7 @@ import { scaleDeadline } from "../../../support/deadline.ts";
 import { clusterResources } from "../../../support/operatorStack.ts";
 import { waitFor } from "../../../support/poll.ts";
 import { needs } from "../../../support/programs.ts";
+import { callCli } from "../../../support/inProcess/programs.ts";
 import { shippedCommand } from "../../../support/shippedCommand.ts";
 
 const folder = realpathSync(mkdtempSync(join(tmpdir(), "etcd-binary-")));
@@ -43,8 +44,7 @@ const place = {
   extendEnv: false,
   reject: false,
 } as const;
-const typed = async (...args: string[]) =>
-  execa(process.execPath, [shippedCommand, ...args], { ...place, stdin: "ignore" });
+const typed = async (...args: string[]) => callCli(args, place);
 
 before(() => {
   writeFileSync(file("state"), JSON.stringify({ deployment: { resources: clusterResources() } }));

@@ -19,6 +19,7 @@ import type { PulumiCheckpoint } from "../../../../scripts/cli/stack/deployment.
 import { scaleDeadline } from "../../../support/deadline.ts";
 import { clusterResources } from "../../../support/operatorStack.ts";
 import { needs } from "../../../support/programs.ts";
+import { callCli } from "../../../support/inProcess/programs.ts";
 import { shippedCommand } from "../../../support/shippedCommand.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "etcd-hostile-"));
@@ -87,25 +88,20 @@ function says(member: string, stdout: object | string, stderr = ""): void {
   writeFileSync(file(`${member}.stderr`), stderr);
 }
 
-/** Starts a program on the workstation. */
-function start(program: string, args: readonly string[]) {
-  return execa(program, args, {
-    env: {
-      PATH: `${folder}:${process.env["PATH"]}`,
-      NODE_NO_WARNINGS: "1",
-      FORCE_COLOR: undefined,
-      AWS_ENDPOINT_URL: `http://127.0.0.1:${(aws.address() as AddressInfo).port}`,
-      AWS_REGION: "eu-central-1",
-      AWS_ACCESS_KEY_ID: "test",
-      AWS_SECRET_ACCESS_KEY: "test",
-    },
-    reject: false,
-    stdin: "ignore",
-    stripFinalNewline: false,
-  });
-}
+const onWorkstation = () => ({
+  env: {
+    PATH: `${folder}:${process.env["PATH"]}`,
+    NODE_NO_WARNINGS: "1",
+    FORCE_COLOR: undefined,
+    AWS_ENDPOINT_URL: `http://127.0.0.1:${(aws.address() as AddressInfo).port}`,
+    AWS_REGION: "eu-central-1",
+    AWS_ACCESS_KEY_ID: "test",
+    AWS_SECRET_ACCESS_KEY: "test",
+  },
+  stripFinalNewline: false,
+});
 
-const runCli = (...args: readonly string[]) => start(process.execPath, [shippedCommand, ...args]);
+const runCli = (...args: readonly string[]) => callCli(args, onWorkstation());
 
 /**
  * Clears the line above and writes another one; the second sign does what ESC [ does, the third
@@ -248,7 +244,11 @@ test(
     const piped = await runCli("etcdctl", "--", "get", "k");
     assert.deepEqual([piped.stdout, piped.stderr], [line, `${shown}\n`]);
     const command = `${process.execPath} ${shippedCommand} etcdctl -- get k`;
-    const onTerminal = await start("script", ["-qec", command, "/dev/null"]);
+    const onTerminal = await execa("script", ["-qec", command, "/dev/null"], {
+      ...onWorkstation(),
+      reject: false,
+      stdin: "ignore",
+    });
     assert.ok(onTerminal.stdout.includes(shown), JSON.stringify(onTerminal.stdout));
     assert.ok(!onTerminal.stdout.includes("\u001b"), JSON.stringify(onTerminal.stdout));
   },

@@ -15,6 +15,7 @@ import { description } from "../../../support/operatorStack.ts";
 import { findLeastPolicy, type AwsCall } from "../../../support/peopleAccess.ts";
 import { poll } from "../../../support/poll.ts";
 import { startShell } from "../twoAccounts.ts";
+import { callCli } from "../../../support/inProcess/programs.ts";
 import { shippedCommand } from "../../../support/shippedCommand.ts";
 
 const root = join(import.meta.dirname, "../../../..");
@@ -110,20 +111,20 @@ const hasRunSsh = (): boolean => readFileSync(shell.file("ran"), "utf8").include
 
 async function runCommand(command: string, role: string) {
   const line = `--cluster dev --region eu-central-1 ${loginByRole[role] ?? ""} ${command} ${argumentsByCommand[command] ?? ""}`;
-  const child = execa(process.execPath, [shippedCommand, ...line.trim().split(/ +/)], {
-    env: { ...shell.variables, AWS_PROFILE: "staging" },
-    extendEnv: false,
-    cwd: shell.file("."),
+  const args = line.trim().split(/ +/);
+  const env = { ...shell.variables, AWS_PROFILE: "staging" };
+  const place = { env, extendEnv: false, cwd: shell.file(".") };
+  if (!command.endsWith("--watch")) return callCli(args, place);
+  const child = execa(process.execPath, [shippedCommand, ...args], {
+    ...place,
     stdin: "ignore",
     reject: false,
   });
-  if (command.endsWith("--watch")) {
-    const hasAsked = (name: string) => shell.requests.some(({ action }) => action === name);
-    await poll(
-      () => ["DescribeAlarms", "DescribeScalingActivities"].every(hasAsked) || undefined,
-      60,
-    ).finally(() => child.kill("SIGINT"));
-  }
+  const hasAsked = (name: string) => shell.requests.some(({ action }) => action === name);
+  await poll(
+    () => ["DescribeAlarms", "DescribeScalingActivities"].every(hasAsked) || undefined,
+    60,
+  ).finally(() => child.kill("SIGINT"));
   return child;
 }
 

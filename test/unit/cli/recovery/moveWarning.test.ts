@@ -3,9 +3,8 @@
 import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { after, test } from "node:test";
-import { execa } from "execa";
 import { needs } from "../../../support/programs.ts";
-import { shippedCommand } from "../../../support/shippedCommand.ts";
+import { callCli } from "../../../support/inProcess/programs.ts";
 import { sourceKey, startScriptedMember } from "../scriptedMember.ts";
 
 const member = await startScriptedMember();
@@ -45,11 +44,10 @@ for (const [words, facts, expected] of cases) {
       writeFileSync(member.file("answer"), JSON.stringify({ ...usual, ...facts }));
       // What is printed by then has been said before the restore begins.
       member.script({ fails: "request-restore" });
-      const { stdout, stderr } = await execa(
-        process.execPath,
-        ["--no-warnings", shippedCommand, "restore", ...words.split(" ")],
-        { env: member.variables, extendEnv: false, reject: false },
-      );
+      const { stdout, stderr } = await callCli(["restore", ...words.split(" ")], {
+        env: member.variables,
+        extendEnv: false,
+      });
       assert.match(stdout, /start the next generation/, stderr);
       assert.deepEqual(
         stdout.split("\n").filter((line) => line.includes("migrate out")),

@@ -7,6 +7,7 @@ import { execa } from "execa";
 import { restartCachingClientsAdvice as advice } from "../../../../scripts/cli/terminal/advice.ts";
 import { waitFor } from "../../../support/poll.ts";
 import { needs } from "../../../support/programs.ts";
+import { callCli } from "../../../support/inProcess/programs.ts";
 import { shippedCommand } from "../../../support/shippedCommand.ts";
 import { sourceKey, startScriptedMember } from "../scriptedMember.ts";
 
@@ -18,12 +19,13 @@ beforeEach(() => {
   member.reset();
 });
 
+const place = { env: member.variables, extendEnv: false };
+const run = (line: string) => callCli(["restore", ...line.split(" ")], place);
 const start = (line: string) =>
-  execa(
-    process.execPath,
-    ["--no-warnings", shippedCommand, "restore", ...line.split(" ").filter(Boolean)],
-    { env: member.variables, extendEnv: false, reject: false },
-  );
+  execa(process.execPath, ["--no-warnings", shippedCommand, "restore", ...line.split(" ")], {
+    ...place,
+    reject: false,
+  });
 
 /** Sends a signal to a restore once its member has received this command. */
 async function interrupt(line: string, call: string, signal: NodeJS.Signals) {
@@ -64,12 +66,12 @@ test(
       "  not known: whether all members serve again",
       `  next: \`etcd-cluster restore --at ${first.at} --confirm dev\` finishes this restore`,
     ]);
-    await start("--at 1m");
-    const second = await start("--at 1m --confirm dev");
+    await run("--at 1m");
+    const second = await run("--at 1m --confirm dev");
     assert.match(second.stdout, /^dev was not restored again: generation 2 has begun since /);
     assert.deepEqual([second.exitCode, member.readGeneration()], [0, 2]);
     assert.ok(second.stderr.endsWith(advice));
-    const third = await start("--at 1m --confirm dev");
+    const third = await run("--at 1m --confirm dev");
     assert.deepEqual([third.exitCode, member.readGeneration()], [0, 3]);
   },
 );
@@ -79,14 +81,14 @@ test(
   python,
   async () => {
     const first = await interrupt("--at 1m --confirm dev", "verify", "SIGKILL");
-    const second = await start("--at 2m --confirm dev");
+    const second = await run("--at 2m --confirm dev");
     const now = /^--at is (.*)/m.exec(second.stderr)?.[1];
     assert.deepEqual(lastLines(second.stderr, 2), [
       `  to finish that restore: \`etcd-cluster restore --at ${first.at} --confirm dev\``,
       `  to restore anew, which loses the writes since: \`etcd-cluster restore --at ${now} --confirm dev --again\``,
     ]);
     assert.deepEqual([second.exitCode, member.readGeneration()], [1, 2]);
-    await start("--at 1m --confirm dev --again");
+    await run("--at 1m --confirm dev --again");
     assert.equal(member.readGeneration(), 3);
   },
 );
@@ -101,10 +103,10 @@ test(
       "  known: nothing was restored",
       `  next: \`etcd-cluster restore ${resume}\``,
     ]);
-    const second = await start("--at 1m --confirm dev");
+    const second = await run("--at 1m --confirm dev");
     assert.ok(second.stderr.includes(`to finish that restore: \`etcd-cluster restore ${resume}\``));
     assert.deepEqual([second.exitCode, member.readGeneration()], [1, 1]);
-    assert.deepEqual([(await start(resume)).exitCode, member.readGeneration()], [0, 2]);
+    assert.deepEqual([(await run(resume)).exitCode, member.readGeneration()], [0, 2]);
   },
 );
 
@@ -117,7 +119,7 @@ for (const [when, script, generation] of [
     python,
     async () => {
       member.script(script);
-      const first = await start("--copy m1 --confirm dev");
+      const first = await run("--copy m1 --confirm dev");
       assert.deepEqual(lastLines(first.stderr, 4), [
         "etcd-cluster: m1: the connection was lost (client_loop: send disconnect: Broken pipe)",
         "  known: within a minute, the members either restore the data or go on as they were",
@@ -126,7 +128,7 @@ for (const [when, script, generation] of [
       ]);
       assert.deepEqual([first.exitCode, member.readGeneration()], [1, generation]);
       member.script({});
-      const second = await start("--copy m1 --confirm dev");
+      const second = await run("--copy m1 --confirm dev");
       assert.deepEqual([second.exitCode, member.readGeneration()], [0, 2]);
     },
   );
@@ -134,11 +136,11 @@ for (const [when, script, generation] of [
 
 test("a restore that is not verified is refused for 12 hours, and then anew", python, async () => {
   member.script({ fails: "verify" });
-  assert.equal((await start("--copy m1 --confirm dev")).exitCode, 3);
+  assert.equal((await run("--copy m1 --confirm dev")).exitCode, 3);
   member.script({});
   for (const hours of [0, 11]) {
     ageNotes(hours);
-    const { exitCode, stderr } = await start("--copy m1 --confirm dev");
+    const { exitCode, stderr } = await run("--copy m1 --confirm dev");
     assert.deepEqual(
       [exitCode, member.readGeneration(), ...lastLines(stderr, 2)],
       [
@@ -150,23 +152,23 @@ test("a restore that is not verified is refused for 12 hours, and then anew", py
     );
   }
   ageNotes(1);
-  const { exitCode } = await start("--copy m1 --confirm dev");
+  const { exitCode } = await run("--copy m1 --confirm dev");
   assert.deepEqual([exitCode, member.readGeneration()], [0, 3]);
 });
 
 test("a restore that a second run could not verify is refused too", python, async () => {
   await interrupt("--at 1m --confirm dev", "verify", "SIGKILL");
   member.script({ fails: "verify" });
-  assert.equal((await start("--at 1m --confirm dev")).exitCode, 3);
+  assert.equal((await run("--at 1m --confirm dev")).exitCode, 3);
   member.script({});
-  const { exitCode, stderr } = await start("--at 1m --confirm dev");
+  const { exitCode, stderr } = await run("--at 1m --confirm dev");
   assert.match(stderr, /has restored the cluster, but could not verify it\n/);
   assert.deepEqual([exitCode, member.readGeneration()], [1, 2]);
 });
 
 test("a relative time with --again does not repeat its own first run", python, async () => {
   await interrupt("--at 1m --confirm dev --again", "verify", "SIGKILL");
-  const { exitCode } = await start("--at 1m --confirm dev --again");
+  const { exitCode } = await run("--at 1m --confirm dev --again");
   assert.deepEqual([exitCode, member.readGeneration()], [0, 2]);
 });
 
@@ -178,7 +180,7 @@ test("a note of release 0.5.0 is understood", python, async () => {
     () =>
       `{"typedAt":${typedAt},"words":{"at":"${at}"},"generation":1,"switching":{"sourceKey":"${sourceKey}","fenced":[]}}`,
   );
-  const { exitCode } = await start("--at 1m --confirm dev");
+  const { exitCode } = await run("--at 1m --confirm dev");
   assert.deepEqual([exitCode, member.readGeneration()], [0, 2]);
 });
 
@@ -202,30 +204,30 @@ for (const [obstacle, arrange, cause] of [
     await interrupt("--at 1m --confirm dev", "verify", "SIGKILL");
     arrange();
     for (const words of ["--at 1m", "--at 1m --again", "--copy m1"]) {
-      const { exitCode, stderr } = await start(`${words} --confirm dev`);
+      const { exitCode, stderr } = await run(`${words} --confirm dev`);
       assert.match(stderr, /nothing was changed: this may repeat an interrupted restore.* --again/);
       assert.match(stderr, cause);
       assert.deepEqual([exitCode, member.readGeneration()], [1, 2]);
     }
-    await start("--before-revision 2 --confirm dev");
+    await run("--before-revision 2 --confirm dev");
     assert.equal(member.readGeneration(), 3);
   });
 }
 
 test("a relative time that cannot be noted is refused, and its remedy works", python, async () => {
   member.denyBucket(["PUT"]);
-  const { exitCode, stderr } = await start("--at 1m --confirm dev");
+  const { exitCode, stderr } = await run("--at 1m --confirm dev");
   const remedy = `--at ${/^--at is (.*)/m.exec(stderr)?.[1]} --confirm dev`;
   assert.ok(stderr.endsWith(`For the same time: \`etcd-cluster restore ${remedy}\``), stderr);
   assert.deepEqual([exitCode, member.readGeneration()], [1, 1]);
-  assert.deepEqual([(await start(remedy)).exitCode, member.readGeneration()], [0, 2]);
+  assert.deepEqual([(await run(remedy)).exitCode, member.readGeneration()], [0, 2]);
 });
 
 test(
   "a plan for a relative time gives the command with the absolute one, and notes nothing",
   python,
   async () => {
-    const { exitCode, stderr } = await start("--at 1m");
+    const { exitCode, stderr } = await run("--at 1m");
     const at = /^--at is (.*)/m.exec(stderr)?.[1];
     assert.deepEqual(
       [exitCode, lastLines(stderr, 1), member.listNotes()],
@@ -240,18 +242,18 @@ test(
 
 test("a relative time does not repeat a restore whose answer was lost", python, async () => {
   member.script({ dropsAfter: "switch" });
-  const first = await start("--at 1m --confirm dev");
+  const first = await run("--at 1m --confirm dev");
   assert.ok(first.stderr.includes(`not known: whether generation 2 has begun. If so: ${advice}`));
   member.script({});
-  const second = await start("--at 1m --confirm dev");
+  const second = await run("--at 1m --confirm dev");
   assert.deepEqual([first.exitCode, second.exitCode, member.readGeneration()], [1, 0, 2]);
 });
 
 test("a relative time is not counted anew after a lost connection", python, async () => {
   member.script({ dropsBefore: "moment" });
-  const first = await start("--at 1m --confirm dev");
+  const first = await run("--at 1m --confirm dev");
   member.script({});
-  const { exitCode, stderr } = await start("--at 1m --confirm dev");
+  const { exitCode, stderr } = await run("--at 1m --confirm dev");
   const at = /^--at is (.*)/m.exec(first.stderr)?.[1];
   assert.ok(stderr.includes(`to finish that restore: \`etcd-cluster restore --at ${at} `), stderr);
   assert.deepEqual([exitCode, member.readGeneration()], [1, 1]);
@@ -261,7 +263,7 @@ test("a result that is not delivered leaves the restore open", python, async () 
   const first = start("--at 1m --confirm dev --json");
   first.stdout.destroy();
   await first;
-  const second = await start("--at 1m --confirm dev --json");
+  const second = await run("--at 1m --confirm dev --json");
   const { restored } = JSON.parse(second.stdout) as { restored: boolean };
   assert.deepEqual([restored, member.readGeneration()], [false, 2]);
 });
@@ -275,21 +277,21 @@ test("a plan that is not delivered is no success", python, async () => {
 test("without a note, the command does not promise that a repeat is safe", python, async () => {
   member.denyBucket();
   member.script({ dropsAfter: "switch" });
-  assert.deepEqual(lastLines((await start("--copy m1 --confirm dev")).stderr, 1), [
+  assert.deepEqual(lastLines((await run("--copy m1 --confirm dev")).stderr, 1), [
     "  next: after a minute, `etcd-cluster events` shows whether it has. Only if not: `etcd-cluster restore --copy m1 --confirm dev`",
   ]);
 });
 
 test("a time that the member refuses does not block the next try", python, async () => {
   member.script({ fails: "moment" });
-  const { stderr } = await start("--at 1m --confirm dev");
+  const { stderr } = await run("--at 1m --confirm dev");
   const at = /^--at is (.*)/m.exec(stderr)?.[1];
   assert.deepEqual(lastLines(stderr, 2), [
     `--at will mean a later time; for the same time: \`etcd-cluster restore --at ${at} --confirm dev\``,
     "etcd-cluster: m1: it failed",
   ]);
   member.script({});
-  const { exitCode } = await start("--at 1m --confirm dev");
+  const { exitCode } = await run("--at 1m --confirm dev");
   assert.deepEqual([exitCode, member.readGeneration()], [0, 2]);
 });
 
@@ -298,7 +300,7 @@ const roster = ["m1", "m2", "m3"];
 test("the command for a new plan keeps the members of --fence", python, async () => {
   member.reset({ roster });
   member.script({ beginsGenerationIn: "prepare" });
-  const { exitCode, stderr } = await start(`--copy ${sourceKey} --fence m3 --confirm dev`);
+  const { exitCode, stderr } = await run(`--copy ${sourceKey} --fence m3 --confirm dev`);
   assert.deepEqual(
     [exitCode, ...lastLines(stderr, 1)],
     [
@@ -313,7 +315,7 @@ test(
   python,
   async () => {
     member.reset({ roster, isRestoring: true });
-    const { exitCode, stderr } = await start("--fence m2,m3 --confirm dev");
+    const { exitCode, stderr } = await run("--fence m2,m3 --confirm dev");
     assert.deepEqual(
       [exitCode, ...lastLines(stderr, 1)],
       [
@@ -329,10 +331,10 @@ test(
   python,
   async () => {
     member.script({ fails: "prepare" });
-    const early = await start(`--copy ${sourceKey} --confirm dev`);
+    const early = await run(`--copy ${sourceKey} --confirm dev`);
     assert.deepEqual(lastLines(early.stderr, 1), ["etcd-cluster: m1: it failed"]);
     member.script({ fails: "switch" });
-    assert.deepEqual(lastLines((await start("--copy m1 --confirm dev")).stderr, 4), [
+    assert.deepEqual(lastLines((await run("--copy m1 --confirm dev")).stderr, 4), [
       "etcd-cluster: m1: it failed",
       "  known: within a minute, the members either restore the data or go on as they were",
       `  not known: whether generation 2 has begun. If so: ${advice}`,
@@ -349,19 +351,19 @@ test("a relative time in another cluster is not counted anew either", python, as
   const first = await interrupt(line, "imported-moment", "SIGINT");
   const resume = `--at ${first.at} --from theirs --confirm dev`;
   assert.deepEqual(lastLines(first.stderr, 1), [`  next: \`etcd-cluster restore ${resume}\``]);
-  const second = await start(line);
+  const second = await run(line);
   assert.ok(second.stderr.includes(`to finish that restore: \`etcd-cluster restore ${resume}\``));
   assert.deepEqual([second.exitCode, member.readGeneration()], [1, 1]);
-  assert.deepEqual([(await start(resume)).exitCode, member.readGeneration()], [0, 2]);
+  assert.deepEqual([(await run(resume)).exitCode, member.readGeneration()], [0, 2]);
   await interrupt(line, "verify", "SIGINT");
-  assert.match((await start(line)).stdout, /^dev was not restored again: generation 3 has begun /);
+  assert.match((await run(line)).stdout, /^dev was not restored again: generation 3 has begun /);
   assert.equal(member.readGeneration(), 3);
 });
 
 test("a refused point in another cluster leaves no note in the way", python, async () => {
   member.addOtherBucket(otherBackup);
-  for (let run = 0; run < 2; run += 1) {
-    const { stderr } = await start("--from theirs --at 2000w --confirm dev");
+  for (let attempt = 0; attempt < 2; attempt += 1) {
+    const { stderr } = await run("--from theirs --at 2000w --confirm dev");
     assert.match(lastLines(stderr, 1).join(), /: theirs has no backup from before that point\./);
   }
 });
@@ -372,12 +374,12 @@ test(
   async () => {
     member.addOtherBucket(otherBackup);
     const lost = ["lost: every key that this cluster has now"];
-    const preview = await start("--from theirs --before-revision 9");
+    const preview = await run("--from theirs --before-revision 9");
     assert.deepEqual(
       [preview.exitCode, preview.stdout.match(/^lost.*/gm), member.listCopies()],
       [4, lost, []],
     );
-    const { exitCode, stdout } = await start("--from theirs --before-revision 9 --confirm dev");
+    const { exitCode, stdout } = await run("--from theirs --before-revision 9 --confirm dev");
     assert.deepEqual([exitCode, stdout.match(/^lost.*/gm), member.readGeneration()], [0, lost, 2]);
   },
 );
@@ -389,7 +391,7 @@ test(
     member.addOtherBucket(otherBackup);
     for (const doesNotKnow of ["imported-moment", "prepare --listing"]) {
       member.script({ doesNotKnow });
-      const { exitCode, stderr } = await start("--from theirs --before-revision 9 --confirm dev");
+      const { exitCode, stderr } = await run("--from theirs --before-revision 9 --confirm dev");
       assert.match(stderr, /m1: its agent is of an earlier release: run `pulumi up` first/);
       assert.deepEqual([exitCode, member.readGeneration()], [1, 1]);
     }

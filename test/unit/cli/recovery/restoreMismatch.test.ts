@@ -8,9 +8,8 @@ import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
-import { execa } from "execa";
 import { clusterResources } from "../../../support/operatorStack.ts";
-import { shippedCommand } from "../../../support/shippedCommand.ts";
+import { callCli } from "../../../support/inProcess/programs.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "etcd-restore-plan-"));
 const file = (name: string): string => join(folder, name);
@@ -53,7 +52,7 @@ const answer = {
 async function listWarnings(added: object, ...args: readonly string[]): Promise<string[]> {
   writeFileSync(file("m1"), JSON.stringify({ ...answer, ...added, canAttest: true }));
   writeFileSync(file("m2"), JSON.stringify({ ...answer, ...added, canAttest: false }));
-  const { stdout, stderr } = await execa(process.execPath, [shippedCommand, "restore", ...args], {
+  const { stdout, stderr } = await callCli(["restore", ...args], {
     env: {
       PATH: `${folder}:${process.env["PATH"]}`,
       AWS_ENDPOINT_URL: `http://127.0.0.1:${(aws.address() as AddressInfo).port}`,
@@ -61,8 +60,6 @@ async function listWarnings(added: object, ...args: readonly string[]): Promise<
       AWS_ACCESS_KEY_ID: "test",
       AWS_SECRET_ACCESS_KEY: "test",
     },
-    reject: false,
-    stdin: "ignore",
   });
   assert.match(stdout, "hasQuorum" in added ? /^ {2}1\. stop/m : /^ {2}1\. take a backup/m, stderr);
   return stdout.split("\n").filter((line) => line.startsWith("WARNING"));

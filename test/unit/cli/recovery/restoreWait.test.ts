@@ -8,10 +8,9 @@ import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
-import { execa } from "execa";
 import { decodeRemoteArgv } from "../../../../components/contract/api/agentWire.ts";
 import { clusterResources } from "../../../support/operatorStack.ts";
-import { shippedCommand } from "../../../support/shippedCommand.ts";
+import { callCli } from "../../../support/inProcess/programs.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "etcd-restore-wait-"));
 const file = (name: string): string => join(folder, name);
@@ -60,7 +59,7 @@ writeFileSync(file("survey"), JSON.stringify({ ...survey, hasQuorum: false, isRe
 async function readWaitMinutes(bytes: number | undefined, ...flags: string[]): Promise<number> {
   sourceBytes = bytes;
   writeFileSync(file("calls"), "");
-  const { stderr } = await execa(process.execPath, [shippedCommand, "restore", ...flags], {
+  const { stderr } = await callCli(["restore", ...flags], {
     env: {
       PATH: `${folder}:${process.env["PATH"]}`,
       AWS_ENDPOINT_URL: `http://127.0.0.1:${(aws.address() as AddressInfo).port}`,
@@ -68,8 +67,6 @@ async function readWaitMinutes(bytes: number | undefined, ...flags: string[]): P
       AWS_ACCESS_KEY_ID: "test",
       AWS_SECRET_ACCESS_KEY: "test",
     },
-    reject: false,
-    stdin: "ignore",
   });
   const calls = readFileSync(file("calls"), "utf8").split("\n").map(decodeRemoteArgv);
   const verify = calls.find(([, command]) => command === "verify");

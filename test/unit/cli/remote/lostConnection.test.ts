@@ -8,6 +8,7 @@ import { after, beforeEach, test } from "node:test";
 import { execa } from "execa";
 import { scaleDeadline } from "../../../support/deadline.ts";
 import { needs } from "../../../support/programs.ts";
+import { callCli } from "../../../support/inProcess/programs.ts";
 import { shippedCommand } from "../../../support/shippedCommand.ts";
 import { startScriptedMember } from "../scriptedMember.ts";
 
@@ -21,11 +22,10 @@ beforeEach(() => {
 
 const lost = "m1: the connection was lost (client_loop: send disconnect: Broken pipe)";
 
-async function run(line: string, count: number, variables = {}) {
-  const { exitCode, stderr } = await execa(process.execPath, [shippedCommand, ...line.split(" ")], {
-    env: { ...member.variables, ...variables },
+async function run(line: string, count: number) {
+  const { exitCode, stderr } = await callCli(line.split(" "), {
+    env: member.variables,
     extendEnv: false,
-    reject: false,
   });
   return [exitCode, ...stderr.split("\n").slice(-count)];
 }
@@ -114,6 +114,11 @@ test("a call that AWS never answers is repeated", { timeout: scaleDeadline(30_00
     aws.close().closeAllConnections();
   });
   const url = `http://127.0.0.1:${(aws.address() as AddressInfo).port}`;
-  const [exitCode] = await run("unfence m1", 1, { AWS_ENDPOINT_URL_AUTO_SCALING: url });
+  // A real process, because the abandoned request must not keep it from ending.
+  const { exitCode } = await execa(process.execPath, [shippedCommand, "unfence", "m1"], {
+    env: { ...member.variables, AWS_ENDPOINT_URL_AUTO_SCALING: url },
+    extendEnv: false,
+    reject: false,
+  });
   assert.deepEqual([exitCode, calls], [0, 2]);
 });

@@ -5,7 +5,6 @@
 import assert from "node:assert/strict";
 import { mkdirSync, readFileSync } from "node:fs";
 import { after, test } from "node:test";
-import { execa } from "execa";
 import { createCliProgram } from "../../../../scripts/cli/main/program.ts";
 import { getAwsClientConfig, identifyCaller } from "../../../../scripts/cli/aws/credentials.ts";
 import { runUnfenceCommand } from "../../../../scripts/cli/commands/fence.ts";
@@ -21,7 +20,7 @@ import {
 import { getTargetCluster, deriveTargetCluster } from "../../../../scripts/cli/stack/target.ts";
 import { CommandRefusedError } from "../../../../scripts/cli/terminal/errors.ts";
 import { production, staging, startShell, stateIn } from "../twoAccounts.ts";
-import { shippedCommand } from "../../../support/shippedCommand.ts";
+import { callCli } from "../../../support/inProcess/programs.ts";
 
 const shell = await startShell();
 after(() => {
@@ -115,7 +114,7 @@ test("an event has the command's name and its members", async () => {
     ["replace m7 --confirm dev", "replace m7", "refused"],
   ] as const) {
     enter({ AWS_PROFILE: "staging" });
-    await execa(process.execPath, [shippedCommand, ...line.split(" ")], { reject: false });
+    await callCli(line.split(" "));
     const events = [...shell.objects.values()].join();
     assert.match(events, RegExp(`"text":"${words}, by [^"]*","outcome":"${outcome}"`));
   }
@@ -278,9 +277,7 @@ test("a plan names its target, and the command leaves one event, with its outcom
     ["unfence m1", "done"],
   ] as const) {
     enter(keys);
-    const { stderr } = await execa(process.execPath, [shippedCommand, ...line.split(" ")], {
-      reject: false,
-    });
+    const { stderr } = await callCli(line.split(" "));
     assert.ok(stderr.includes(`target: cluster dev, stack dev, account ${staging}, eu-central-1`));
     const outcomes = [...shell.objects.values()].map((body) => /"outcome":"(\w+)"/.exec(body)?.[1]);
     assert.deepEqual(outcomes, [outcome], stderr);

@@ -4,8 +4,7 @@ import assert from "node:assert/strict";
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { basename } from "node:path";
 import { after, test } from "node:test";
-import { execa } from "execa";
-import { shippedCommand } from "../../../support/shippedCommand.ts";
+import { callCli } from "../../../support/inProcess/programs.ts";
 import { staging, startShell, stateIn } from "../twoAccounts.ts";
 
 const shell = await startShell();
@@ -27,11 +26,10 @@ async function repair(...flags: string[]) {
   shell.results.set("ListKeys", "{}");
   writeFileSync(attrsFile, "");
   const backend = `file://${shell.file("")}`;
-  const { stderr } = await execa(process.execPath, [shippedCommand, "state", "repair", ...flags], {
+  const { stderr } = await callCli(["state", "repair", ...flags], {
     cwd: shell.file(""),
     env: { ...shell.variables, AWS_PROFILE: "staging", PULUMI_BACKEND_URL: backend },
     extendEnv: false,
-    reject: false,
   });
   return { stderr, isUnlocked: readFileSync(shell.file("ran"), "utf8").includes("cancel") };
 }
