@@ -48,7 +48,7 @@ async function assertJobDelivers(reason: string): Promise<void> {
 
 test("after an interrupted run the job delivers, and needs SSH until a run finishes", async () => {
   const outputs = await stack.pulumi("stack", "output", "--json");
-  assert.ok((await run({}, { env: { INTERRUPT: "1" } })).failed);
+  assert.ok((await run({}, { env: { INTERRUPT: "1" }, isCold: true })).failed);
   await assertJobDelivers("the last run did not finish");
   assert.equal(await stack.pulumi("stack", "output", "--json"), outputs);
   await succeed();

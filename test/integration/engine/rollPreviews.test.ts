@@ -25,6 +25,8 @@ const dev = parse(readFileSync(join(repositoryRoot, "Pulumi.dev.yaml"), "utf8"))
 };
 const firstSettings: Settings = { ...dev.config, ...rollsStack.settings };
 
+const rollsOfMakeTest = ["flag", "grow", "shrink-to-one"];
+
 let stack: StandInStack;
 
 /** Restores a cluster that runs with some settings, by their JSON. Many rolls share one. */
@@ -60,7 +62,7 @@ async function bringTo(now: Settings, given: Roll["given"]): Promise<Settings> {
   return isDeepStrictEqual(next, now) ? now : bringTo(next, given);
 }
 
-describe("the preview of a roll is what test-rolls expects", beforeRelease, () => {
+describe("the preview of a roll is what test-rolls expects", () => {
   before(async () => {
     stack = await StandInStack.create();
     await stack.useRealTls();
@@ -75,7 +77,7 @@ describe("the preview of a roll is what test-rolls expects", beforeRelease, () =
   );
   for (const { name, given, change, differences = {}, preview } of registeredRolls) {
     if (!names.includes(name)) continue;
-    test(name, async (t) => {
+    test(name, rollsOfMakeTest.includes(name) ? {} : beforeRelease, async (t) => {
       const now = await bringTo(firstSettings, given);
       for (const [differs, file] of [
         [differences.agent, "agent.tar.gz"],

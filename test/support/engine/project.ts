@@ -19,6 +19,12 @@ export const quickRunVariables = {
   PULUMI_SKIP_CHECKPOINTS: "true",
 };
 
+/** Pulumi goes without its automatic log if it cannot create the folder. That log is a fifth of its work. */
+export function disableAutomaticLog(pulumiHome: string): void {
+  mkdirSync(pulumiHome, { recursive: true });
+  writeFileSync(join(pulumiHome, "logs"), "");
+}
+
 const program = `
 import { Topic } from "@pulumi/aws/sns/topic.js";
 import { Subnet } from "@pulumi/aws/ec2/subnet.js";

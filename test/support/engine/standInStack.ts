@@ -27,10 +27,11 @@ import {
   repositoryRoot,
 } from "../../../lab/toolchain/engine.ts";
 import type { PulumiCheckpoint } from "../../../scripts/cli/stack/deployment.ts";
-import { buildProject, quickRunVariables } from "./project.ts";
+import { buildProject, disableAutomaticLog, quickRunVariables } from "./project.ts";
 import { createStandIn, type Operation, type Perform } from "./providers.ts";
+import { serveProgram } from "./warmProgram.ts";
 import type { World } from "./world.ts";
-import { shippedCommand } from "../shippedCommand.ts";
+import { callCli } from "../inProcess/programs.ts";
 
 export type Settings = Partial<components.EtcdClusterArgs>;
 
@@ -67,6 +68,8 @@ export interface RunOptions {
   /** Called right after each operation has taken effect. */
   readonly observe?: (operation: Operation) => void;
   readonly env?: Readonly<Record<string, string>>;
+  /** Gives the program a process of its own, as `cancelAt` and NODE_OPTIONS in `env` do. */
+  readonly isCold?: boolean;
 }
 
 export interface RunResult {
@@ -86,6 +89,8 @@ function isSelected(selector: OperationSelector | undefined, operation: Operatio
     : operation.name === selector && operation.kind !== "delete";
 }
 
+const runsProgram = ([verb]: readonly string[]): boolean => verb === "up" || verb === "preview";
+
 export class StandInStack {
   /** The checkout whose component runs. It may change between runs. */
   product = resolve(process.env["PRODUCT"] ?? repositoryRoot);
@@ -104,6 +109,7 @@ export class StandInStack {
   static async create(): Promise<StandInStack> {
     const stack = new StandInStack(await ensurePulumiCli(() => undefined));
     for (const name of ["node", "etcd"]) writeFileSync(join(stack.folder, name), name);
+    disableAutomaticLog(join(stack.folder, "home"));
     await stack.pulumi("stack", "init", "dev");
     return stack;
   }
@@ -142,7 +148,7 @@ export class StandInStack {
         )),
       })),
     );
-    const child = this.start([...command, ...args], {
+    const env = {
       PULUMI_DEBUG_PROVIDERS: servers.map(({ name, port }) => `${name}:${port}`).join(),
       TRANSFORM: options.transform?.toString() ?? "",
       PROGRAM: options.program?.toString() ?? "",
@@ -162,11 +168,17 @@ export class StandInStack {
         ...settings,
       } satisfies Settings),
       ...options.env,
-    });
+    };
+    const isCold = options.isCold ?? options.cancelAt ?? options.env?.["NODE_OPTIONS"];
+    const isWarm = !isCold && this.product === repositoryRoot && runsProgram(command);
+    const program = isWarm ? await serveProgram(this.buildEnvironment(env)) : undefined;
+    const client = program === undefined ? [] : [`--client=${program.address}`];
+    const child = this.start([...command, ...args, ...client], env);
     const { failed, all, timedOut } = await child;
     for (const { stop } of servers) stop();
-    assert.ok(!timedOut, `Pulumi hangs:\n${all}`);
-    return { failed, said: all, operations };
+    const said = all + ((await program?.stop()) ?? "");
+    assert.ok(!timedOut, `Pulumi hangs:\n${said}`);
+    return { failed, said, operations };
   }
 
   /** Runs a command that needs neither the program nor a provider, and returns its output. */
@@ -178,18 +190,14 @@ export class StandInStack {
 
   /** Runs `etcd-cluster` on the stack. Its calls to AWS go to `awsEndpoint`. */
   async runCli(awsEndpoint: string, ...args: string[]) {
-    const { exitCode, stdout, stderr } = await this.spawn(
-      process.execPath,
-      [shippedCommand, ...args],
-      {
-        AWS_ENDPOINT_URL: awsEndpoint,
-        AWS_ACCESS_KEY_ID: "test",
-        AWS_SECRET_ACCESS_KEY: "test",
-        AWS_EC2_METADATA_DISABLED: "true",
-        NODE_OPTIONS: "",
-      },
-    );
-    return { exitCode, stdout, stderr };
+    const env = this.buildEnvironment({
+      AWS_ENDPOINT_URL: awsEndpoint,
+      AWS_ACCESS_KEY_ID: "test",
+      AWS_SECRET_ACCESS_KEY: "test",
+      AWS_EC2_METADATA_DISABLED: "true",
+      NODE_OPTIONS: "",
+    });
+    return callCli(args, { cwd: this.ensureProject(), env, extendEnv: false });
   }
 
   /** Runs a bash script in the project's folder, where `pulumi` works on the stack. */
@@ -238,26 +246,30 @@ export class StandInStack {
     return cwd;
   }
 
-  private spawn(program: string, args: readonly string[], env: Readonly<Record<string, string>>) {
+  private buildEnvironment(env: Readonly<Record<string, string>>): Record<string, string> {
     const { folder } = this;
+    return {
+      PATH: `${this.engine}:${process.env["PATH"] ?? ""}`,
+      HOME: folder,
+      PULUMI_HOME: join(folder, "home"),
+      PULUMI_BACKEND_URL: `file://${folder}`,
+      PULUMI_STACK: "dev",
+      PULUMI_CONFIG_PASSPHRASE: "test",
+      PULUMI_DISABLE_AUTOMATIC_PLUGIN_ACQUISITION: "true",
+      PULUMI_SKIP_UPDATE_CHECK: "true",
+      PULUMI_DIY_BACKEND_DISABLE_CHECKPOINT_BACKUPS: "true",
+      NODE_COMPILE_CACHE: process.env["NODE_COMPILE_CACHE"] ?? join(folder, "compiled"),
+      ...quickRunVariables,
+      GOGC: "400",
+      AWS_REGION: region,
+      ...env,
+    };
+  }
+
+  private spawn(program: string, args: readonly string[], env: Readonly<Record<string, string>>) {
     return execa(program, args, {
       cwd: this.ensureProject(),
-      env: {
-        PATH: `${this.engine}:${process.env["PATH"] ?? ""}`,
-        HOME: folder,
-        PULUMI_HOME: join(folder, "home"),
-        PULUMI_BACKEND_URL: `file://${folder}`,
-        PULUMI_STACK: "dev",
-        PULUMI_CONFIG_PASSPHRASE: "test",
-        PULUMI_DISABLE_AUTOMATIC_PLUGIN_ACQUISITION: "true",
-        PULUMI_SKIP_UPDATE_CHECK: "true",
-        PULUMI_DIY_BACKEND_DISABLE_CHECKPOINT_BACKUPS: "true",
-        NODE_COMPILE_CACHE: process.env["NODE_COMPILE_CACHE"] ?? join(folder, "compiled"),
-        ...quickRunVariables,
-        GOGC: "400",
-        AWS_REGION: region,
-        ...env,
-      },
+      env: this.buildEnvironment(env),
       extendEnv: false,
       all: true,
       reject: false,

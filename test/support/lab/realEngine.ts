@@ -21,7 +21,7 @@ import {
   repositoryRoot,
 } from "../../../lab/toolchain/engine.ts";
 import { region } from "./frontSupport.ts";
-import { noTsNodeVariables, quickRunVariables } from "../engine/project.ts";
+import { disableAutomaticLog, noTsNodeVariables, quickRunVariables } from "../engine/project.ts";
 
 /**
  * The real engine with the lab's three providers as its plugins, and an empty backend of its own.
@@ -42,6 +42,7 @@ export class RealEngine {
     const engine = await ensurePulumiCli(() => undefined);
     const folder = mkdtempSync(join(tmpdir(), "etcd-cluster-engine-"));
     await installPlugins(join(folder, "home", "plugins"));
+    disableAutomaticLog(join(folder, "home"));
     mkdirSync(join(folder, "state"));
     return new RealEngine(folder, {
       PATH: `${engine}:${process.env["PATH"] ?? ""}`,

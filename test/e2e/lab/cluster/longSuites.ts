@@ -6,7 +6,6 @@ import { test } from "node:test";
 import { labRunFolder } from "../../../../lab/paths.ts";
 import { assertMeant, changesOf, type Meant } from "../../rolls/harness/preview.ts";
 import { afterFailedRun, flagChange } from "../../rolls/rolls/flags.ts";
-import { growToFive, shrinkToOne } from "../../rolls/rolls/size.ts";
 import { addOccasionalCalls } from "../../security/occasionalCalls.ts";
 import {
   kindsOf,
@@ -46,13 +45,7 @@ function formatCall({ role, action, resource, context }: CallKind): string {
 
 /** Adds these tests, in their order. */
 export function longSuitesTests(): void {
-  test("the preview of a resize is what test-rolls expects", async () => {
-    await assertPreview("size=5", growToFive);
-    await assertPreview("size=1", shrinkToOne);
-  });
-
-  test("the preview of a roll is what test-rolls expects, also after a failed run", async () => {
-    await assertPreview("backendQuotaGiB=0.5", flagChange.preview);
+  test("the preview of a roll after a failed run is what test-rolls expects", async () => {
     const state = await runPulumi(["stack", "export"]);
     try {
       await runPulumi(["stack", "import"], addFailedRun(state));

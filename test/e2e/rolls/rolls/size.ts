@@ -54,8 +54,8 @@ const fourAndFive = / \S*\bm[45]\b/;
 const twoAndThree = / \S*\bm[23]\b/;
 
 /** The previews of resizing three members. `make test` checks them too. */
-export const growToFive = growing(3, fourAndFive);
-export const shrinkToOne: Meant[] = [
+const growToFive = growing(3, fourAndFive);
+const shrinkToOne: Meant[] = [
   ...shrinking(1, twoAndThree),
   ...rebootsChange,
   { op: "delete", resource: ofSeveral, count: 2 },
