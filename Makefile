@@ -6,7 +6,7 @@ SHELL := /bin/bash
 # uses $(MEMBER), which expands and does not quote.
 $(foreach name,$(.VARIABLES),$(if $(filter command,$(origin $(name))),$(eval override $(name) := $$(value $(name)))$(eval export $(name))))
 # An empty variable counts as unset: a script would read SEED= as 0.
-option_names := STACK ACCEPT_RUNS ACCEPT_KILLS BENCH CLIENT MEMBER KIND SECONDS HOW FAULT MINUTES SEED ROLL SETTING SIZE COST JOURNAL EXAMPLE PROGRAM PROJECT PROVIDER
+option_names := STACK ACCEPT_RUNS ACCEPT_KILLS BENCH CLIENT MEMBER KIND SECONDS HOW FAULT SCENARIO LOAD ROUNDS MODEL_RUNS SEQUENCES MINUTES SEED ROLL SETTING SIZE COST JOURNAL EXAMPLE PROGRAM PROJECT PROVIDER
 $(foreach name,$(option_names),$(if $(value $(name)),,$(eval unexport $(name))))
 NODE := node_modules/.bin/node --disable-warning=ExperimentalWarning
 LAB := $(NODE) lab/cli/main.ts

@@ -60,7 +60,7 @@ jobs:
           SIZE: quota,price,full,burst
         # `commands` needs a second checkout, and `journal` more disk than a runner has.
         run: |
-          mapfile -t suites < <(cut -f1 test/suites.tsv | grep -vxE '#.*|unit|quick|failed|commands|journal')
+          mapfile -t suites < <(cut -f1 test/suites.tsv | grep -vxE '#.*|unit|processes|quick|failed|commands|journal')
           suite=${suites[$(($(date +%s) / 86400 % ${#suites[@]}))]}
           echo "make test-$suite" | tee --append "$GITHUB_STEP_SUMMARY"
           make "test-$suite"

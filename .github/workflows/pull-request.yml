@@ -27,6 +27,7 @@ jobs:
           node-version: 24
           cache: npm
       - run: npm ci && npm test
+      - run: make test-processes
       - run: npm run lint
       - run: npm pack --pack-destination "$RUNNER_TEMP" ./components
 

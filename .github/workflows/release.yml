@@ -39,6 +39,7 @@ jobs:
             exit 1
           fi
       - run: npm ci && npm test
+      - run: make test-processes
       - run: npm run lint
       # Trusted publishing needs no token, and npm 11.5.1 or newer, which comes with Node 24.
       - run: npm publish --provenance --access public ./components

@@ -1,4 +1,4 @@
-/** Runs `make test-release`: a few scenarios of each long suite that a release requires. */
+/** Runs `make test-release`: a short scenario of each long suite that is no benchmark. */
 
 import { createHash } from "node:crypto";
 import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
@@ -6,30 +6,14 @@ import { dirname, join } from "node:path";
 import { execa } from "execa";
 import { z } from "zod";
 import { formatDuration, formatTable } from "../cli/terminal/table.ts";
-
-/** A suite of test/suites.tsv, and the variables that select its scenarios. */
-type Row = readonly [suite: string, variables: Readonly<Record<string, string>>];
-
-const rows: readonly Row[] = [
-  ["security", {}],
-  ["rolls", { ROLL: "refused,taken-back,grow,shrink-refused" }],
-  ["faults", { FAULT: "process-leader,data-lost,everything" }],
-  ["size", { SIZE: "full-verify" }],
-  ["runbooks", { RUNBOOK: "what-happened,revert-a-prefix" }],
-  ["examples", { EXAMPLE: "single-node" }],
-  ["examples", { EXAMPLE: "patroni" }],
-  ["examples", { EXAMPLE: "ha-web-app" }],
-  ["projects", { PROJECT: "template,pnpm" }],
-  ["clients", { CLIENT: "go" }],
-  ["repetitions", {}],
-];
+import { releaseRows, type ReleaseRow } from "./testRunner/releaseRows.ts";
 
 /**
  * Variables that would change what a suite runs or accepts. MAKEFLAGS would carry those of the
  * command line into every `make` that a test starts.
  */
 const ignoredVariablePattern =
-  /^((FAULT|ROLL|RUNBOOK|EXAMPLES?|PROJECT|CLIENT|SECURITY|SIZE)(_\w+)?|RUNS|LABS|LOAD|WEATHER|STACK|PROGRAM|PROVIDER|UPDATE_GOLDEN|TEST_RESULTS_DIR|ETCD_LAB_CLAIMS|MAKEFLAGS)$/;
+  /^((FAULT|ROLL|RUNBOOK|EXAMPLES?|PROJECT|CLIENT|SECURITY|SIZE|SETTING|ACCEPT|MODEL)(_\w+)?|SCENARIO|SEED|SEQUENCES|ROUNDS|MINUTES|ETCD|RUNS|LABS|LOAD|WEATHER|STACK|PROGRAM|PROVIDER|UPDATE_GOLDEN|TEST_RESULTS_DIR|ETCD_LAB_CLAIMS|MAKEFLAGS)$/;
 
 /** The results of the rows that have ended, by their commands. */
 const resultsSchema = z.record(
@@ -38,8 +22,10 @@ const resultsSchema = z.record(
 );
 type Results = z.infer<typeof resultsSchema>;
 
-function formatCommand([suite, variables]: Row): string {
-  const assignments = Object.entries(variables).map((pair) => pair.join("="));
+function formatCommand([suite, variables]: ReleaseRow): string {
+  const assignments = Object.entries(variables).map(([name, value]) =>
+    value.includes(" ") ? `${name}='${value}'` : `${name}=${value}`,
+  );
   return [`make test-${suite}`, ...assignments].join(" ");
 }
 
@@ -62,7 +48,7 @@ function saveResults(file: string, results: Results): void {
   renameSync(`${file}.new`, file);
 }
 
-async function runRow([suite, variables]: Row): Promise<Results[string]> {
+async function runRow([suite, variables]: ReleaseRow): Promise<Results[string]> {
   const inherited = Object.entries(process.env).filter(
     ([name]) => !ignoredVariablePattern.test(name),
   );
@@ -82,7 +68,7 @@ async function runRow([suite, variables]: Row): Promise<Results[string]> {
 
 /** Prints the table and the totals. Returns whether every row has passed. */
 function printResults(results: Results): boolean {
-  const lines = rows.map(formatCommand).map((command) => {
+  const lines = releaseRows.map(formatCommand).map((command) => {
     const result = results[command];
     return [command, result?.outcome ?? "not run", result ? formatDuration(result.seconds) : ""];
   });
@@ -90,7 +76,7 @@ function printResults(results: Results): boolean {
   const passed = all.filter(({ outcome }) => outcome === "passed").length;
   console.log(`\n${formatTable(["command", "result", "time"], lines)}`);
   console.log(`\n${passed} passed, ${all.length - passed} failed`);
-  return passed === rows.length;
+  return passed === releaseRows.length;
 }
 
 const tree = await hashWorkingTree();
@@ -106,7 +92,7 @@ process.on("SIGINT", () => {
   interruption.abort();
 });
 
-for (const row of rows) {
+for (const row of releaseRows) {
   const command = formatCommand(row);
   if (command in results) continue;
   console.log(`\n==== ${command}`);

@@ -68,8 +68,7 @@ export function buildNamedFileSteps(args: readonly string[], cwd: string): TestS
     return isWithin(file, "test/unit") || isWithin(file, "test/model") ? "unit" : "other";
   });
   const steps: TestStep[] = [
-    // Jest would read the paths as patterns.
-    { ...jestStep, command: [...jestStep.command, "--runTestsByPath"], files: unit ?? [] },
+    { ...jestStep, files: unit ?? [] },
     { ...commandTestStep, files: cli ?? [] },
     {
       // These files take turns on the host's loopback addresses, and download what they lack.

@@ -1,6 +1,6 @@
 /**
  * Records the processor time of test files, on Linux. Loaded with `--import`, it records the file
- * that `node --test` runs in this process, and whether it has passed.
+ * that `node --test` runs in this process.
  */
 
 import { relative } from "node:path";
@@ -9,7 +9,6 @@ import { relative } from "node:path";
 const { appendFileSync, existsSync, readFileSync } = process.getBuiltinModule("fs");
 
 const ticksPerSecond = 100;
-const listedFileCount = 20;
 
 function sumTicks(file: string, pick: (text: string) => string[]): number {
   const fields = existsSync(file) ? pick(readFileSync(file, "utf8")) : [];
@@ -27,25 +26,19 @@ export function readHostSeconds(): number {
 }
 
 export function recordFileCost(file: string, seconds: number): void {
-  // The first list is the whole run's. The second is one step's, which shows its progress by it.
-  for (const list of [process.env["TEST_COST_FILE"], process.env["TEST_FINISHED_FILE"]]) {
-    if (list) appendFileSync(list, `${seconds.toFixed(1)}\t${relative(".", file)}\n`);
-  }
+  const list = process.env["TEST_COST_FILE"];
+  if (list) appendFileSync(list, `${seconds.toFixed(1)}\t${relative(".", file)}\n`);
 }
 
-export function formatCostliestFiles(costFile: string, hostSeconds: number): string {
-  const rows = (existsSync(costFile) ? readFileSync(costFile, "utf8").trim().split("\n") : [])
-    .toSorted((a, b) => parseFloat(b) - parseFloat(a))
-    .slice(0, listedFileCount);
-  const title = `Processor seconds of the costliest files, without lab machines (the host used ${hostSeconds.toFixed(0)} in all):`;
-  return ["", title, ...rows, ""].join("\n");
+/** Returns the processor seconds by file. */
+export function readFileCosts(list: string): Map<string, number> {
+  const rows = existsSync(list) ? readFileSync(list, "utf8").trim().split("\n") : [];
+  return new Map(rows.map((row) => [row.replace(/.*\t/, ""), parseFloat(row)]));
 }
 
 const [, mainFile = ""] = process.argv;
 if (mainFile.endsWith(".test.ts") && process.env["NODE_TEST_CONTEXT"] !== undefined) {
-  process.once("exit", (code) => {
-    const passedList = process.env["TEST_PASSED_FILE"];
-    if (passedList && code === 0) appendFileSync(passedList, `${mainFile}\n`);
+  process.once("exit", () => {
     recordFileCost(mainFile, readOwnSeconds());
   });
 }

@@ -22,7 +22,6 @@ interface JestReport {
   readonly numRuntimeErrorTestSuites?: number;
   readonly testResults?: readonly {
     readonly name: string;
-    readonly status?: string;
     readonly message?: string;
     readonly assertionResults: readonly {
       readonly fullName: string;
@@ -53,16 +52,6 @@ export function parseJestReport(text: string): TestStepResults {
       assertionResults.filter(({ status }) => status === "pending").map(({ fullName }) => fullName),
     ),
   };
-}
-
-/** Lists no file if Jest has crashed before it finished its report. */
-export function listFailedJestFiles(text: string): string[] {
-  try {
-    const { testResults = [] } = JSON.parse(text) as JestReport;
-    return testResults.filter(({ status }) => status === "failed").map(({ name }) => name);
-  } catch {
-    return [];
-  }
 }
 
 function formatErrorExcerpt(text: string): string {

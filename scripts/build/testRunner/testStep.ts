@@ -1,12 +1,12 @@
 /** Runs one step of a test run, and counts its results. */
 
 import { existsSync, readFileSync } from "node:fs";
-import { basename, join, resolve } from "node:path";
+import { basename, join } from "node:path";
 import { execa } from "execa";
 import { nodeCompileCacheFolder } from "../../../lab/paths.ts";
+import { readFinishedFiles, type FinishedFile } from "./fileList.ts";
 import {
   countStepResults,
-  listFailedJestFiles,
   parseJestReport,
   parseTapReport,
   type TestStepResults,
@@ -20,7 +20,7 @@ export interface TestStep {
   readonly command: readonly [string, ...string[]];
   /** The test runner that the command starts. Any other program counts as one test. */
   readonly runner?: "jest" | "node";
-  /** The runner's test files. Without any, Jest finds them itself. */
+  /** The runner's test files. */
   readonly files?: readonly string[];
   readonly env?: Readonly<Record<string, string>>;
   /** Why the step cannot run on this host; it is then listed as skipped. */
@@ -34,8 +34,10 @@ export interface TestStep {
 }
 
 export interface TestStepOutcome extends TestStepResults {
-  /** Empty if the step has passed, or has failed as a whole. */
-  readonly failedFiles: readonly string[];
+  readonly files: readonly FinishedFile[];
+  /** In milliseconds since 1970. */
+  readonly beganAt: number;
+  readonly endedAt: number;
 }
 
 export function getStepFile(folder: string, { name }: TestStep): string {
@@ -45,11 +47,22 @@ export function getStepFile(folder: string, { name }: TestStep): string {
 function listReportFlags({ runner, isQuiet }: TestStep, report: string): string[] {
   if (runner === undefined) return [];
   // Jest's reporter `agent` prints only the files that fail. It has nothing to do with our agent.
-  const jestReporter = `--reporters=${isQuiet ? "agent" : "default"}`;
-  if (runner === "jest") return [jestReporter, "--ci", "--json", `--outputFile=${report}`];
+  if (runner === "jest") {
+    return [
+      `--reporters=${isQuiet ? "agent" : "default"}`,
+      "--reporters=./scripts/build/testRunner/jestFileReporter.ts",
+      "--ci",
+      "--json",
+      `--outputFile=${report}`,
+      // Jest would read the paths as patterns.
+      "--runTestsByPath",
+    ];
+  }
   return [
     "--import=./scripts/build/testRunner/testCost.ts",
     `--test-reporter=${isQuiet ? "./scripts/build/testRunner/quietReporter.ts" : "spec"}`,
+    "--test-reporter-destination=stdout",
+    "--test-reporter=./scripts/build/testRunner/fileReporter.ts",
     "--test-reporter-destination=stdout",
     "--test-reporter=tap",
     `--test-reporter-destination=${report}`,
@@ -62,9 +75,12 @@ const readIfWritten = (file: string): string =>
 const progressIntervalMs = 20_000;
 
 /** Prints how many files a runner has listed as finished, until the returned timer is cleared. */
-function startProgress({ name }: TestStep, finishedList: string): NodeJS.Timeout {
+function startProgress(
+  { name, files = [] }: TestStep,
+  listFinished: () => unknown[],
+): NodeJS.Timeout {
   return setInterval(() => {
-    console.log(`   ${name}: ${readIfWritten(finishedList).split("\n").length - 1} files done`);
+    console.log(`   ${name}: ${listFinished().length} of ${files.length} files done`);
   }, progressIntervalMs);
 }
 
@@ -75,20 +91,24 @@ function createReportLineFilter(report: string): (line: unknown) => Generator<st
   };
 }
 
-/** @param folder takes the runner's report */
+/**
+ * @param folder takes the runner's report
+ * @param fileList gets a line for each file that has finished, after those that it has
+ */
 export async function runTestStep(
   step: TestStep,
   folder: string,
   costFile: string,
+  fileList = `${getStepFile(folder, step)}.files`,
 ): Promise<TestStepOutcome> {
   const { name, runner, files = [] } = step;
   const [program, ...args] = step.command;
   const report = getStepFile(folder, step);
-  const passedList = `${report}.passed`;
-  const finishedList = `${report}.finished`;
-  const started = performance.now();
+  const earlierCount = readFinishedFiles(fileList).length;
+  const listFinished = (): FinishedFile[] => readFinishedFiles(fileList).slice(earlierCount);
+  const beganAt = Date.now();
   console.log(`\n== ${name}`);
-  const progress = step.isQuiet ? startProgress(step, finishedList) : undefined;
+  const progress = step.isQuiet ? startProgress(step, listFinished) : undefined;
   const stderr = step.isQuiet ? ([createReportLineFilter(report), "inherit"] as const) : "inherit";
   const result = await execa(program, [...args, ...listReportFlags(step, report), ...files], {
     cwd: repositoryRoot,
@@ -101,8 +121,7 @@ export async function runTestStep(
       NODE_COMPILE_CACHE: nodeCompileCacheFolder,
       TEST_RESULTS_DIR: undefined,
       TEST_COST_FILE: costFile,
-      TEST_PASSED_FILE: passedList,
-      TEST_FINISHED_FILE: finishedList,
+      TEST_FILE_LIST: fileList,
       ...step.env,
     },
     all: true,
@@ -114,14 +133,9 @@ export async function runTestStep(
   const written = readIfWritten(report);
   const parse = runner && { jest: parseJestReport, node: parseTapReport }[runner];
   const count = countStepResults(result.exitCode === 0, parse, written);
-  const seconds = ((performance.now() - started) / 1000).toFixed(1);
+  const endedAt = Date.now();
+  const seconds = ((endedAt - beganAt) / 1000).toFixed(1);
   console.log(`== ${name}: ${count.passed} passed, ${count.failed} failed (${seconds} s)`);
   if (count.failed > 0 && step.failureHint !== undefined) console.log(step.failureHint);
-  // A TAP report names the file that defines a test, which may be a harness and not the test file.
-  const passedFiles = readIfWritten(passedList).split("\n");
-  const failedFiles =
-    runner === "jest"
-      ? listFailedJestFiles(written)
-      : files.filter((file) => !passedFiles.includes(resolve(repositoryRoot, file)));
-  return { ...count, failedFiles };
+  return { ...count, files: listFinished(), beganAt, endedAt };
 }

@@ -1,16 +1,17 @@
 /** Lists the steps of `make test` and of the other test targets. */
 
-import { existsSync, mkdtempSync, readdirSync } from "node:fs";
+import { existsSync, mkdtempSync, readdirSync, readFileSync } from "node:fs";
 import { availableParallelism } from "node:os";
 import { basename, join } from "node:path";
 import { execaSync } from "execa";
 import { chosen } from "./chosen.ts";
 import { prepareParallelLabs, planParallelLabs } from "./parallelLabs.ts";
 import { readTestSuites } from "./suites.ts";
-import { selectFailedSteps, type TestStage } from "./testStages.ts";
+import { selectPendingStages, type TestStage } from "./testStages.ts";
 import { repositoryRoot, type TestStep } from "./testStep.ts";
 
-export const failedFilesFolder = join(repositoryRoot, "coverage", "failed");
+/** What has yet to pass, for `make test-failed`. */
+export const pendingStepsFolder = join(repositoryRoot, "coverage", "failed");
 
 /**
  * Tests that depend on etcd's behaviour: `make test` runs them with the default version,
@@ -110,29 +111,51 @@ const cores = Math.min(availableParallelism(), 6);
 const roomyNode = ["node", "--min-semi-space-size=64", "--max-semi-space-size=128"] as const;
 const jest = [...roomyNode, "node_modules/jest/bin/jest.js"] as const;
 
-export const jestStep: TestStep = { name: "unit tests", command: jest, runner: "jest" };
+const commandTests = listTestFiles("test/unit/cli");
 
-export const commandTestStep = buildNodeTestStep("command tests", listTestFiles("test/unit/cli"), [
+export const jestStep: TestStep = {
+  name: "unit tests",
+  command: jest,
+  runner: "jest",
+  files: ["test/unit", "test/model"]
+    .flatMap(listTestFiles)
+    .filter((file) => !commandTests.includes(file)),
+};
+
+export const commandTestStep = buildNodeTestStep("command tests", commandTests, [
   `--test-concurrency=${cores}`,
   // This builds the command once, instead of in each file that finds it stale.
   "--test-global-setup=./test/support/shippedCommand.ts",
 ]);
 
-/** The stages of `npm test`, which need no root. */
-const unitTestStages: TestStage[] = [
-  {
-    steps: [
-      { name: "types", command: ["npm", "run", "--silent", "typecheck", "--", ...typeCacheFlags] },
-    ],
-  },
-  {
-    steps: [
-      { ...jestStep, isQuiet: true },
-      { ...commandTestStep, isQuiet: true },
-    ],
-    atOnce: 2,
-  },
-];
+/** The imports by which a unit test starts processes, itself or through the command. */
+const processImportPattern =
+  /from "(execa|node:child_process|.*\/(shippedCommand|inProcess\/programs|commandLine)\.ts)"/;
+
+const startsProcesses = (file: string): boolean =>
+  processImportPattern.test(readFileSync(join(repositoryRoot, file), "utf8"));
+
+function buildUnitSteps(suffix: string, isIncluded: (file: string) => boolean): TestStep[] {
+  return [jestStep, commandTestStep].map((step) => ({
+    ...step,
+    name: step.name + suffix,
+    files: step.files?.filter(isIncluded) ?? [],
+    isQuiet: true,
+  }));
+}
+
+/** `npm test`, which needs no root. What fails here would fail many of the later tests too. */
+const unitTestStage: TestStage = {
+  name: "npm test",
+  steps: [
+    ...buildUnitSteps("", (file) => !startsProcesses(file)),
+    { name: "types", command: ["npm", "run", "--silent", "typecheck", "--", ...typeCacheFlags] },
+  ],
+  atOnce: 2,
+  stopsRun: true,
+};
+
+const processTestSteps = buildUnitSteps(" with processes", startsProcesses);
 
 const isRoot = process.getuid?.() === 0;
 const skip = !isRoot && "need root, for mounts, namespaces and Debian packages";
@@ -210,10 +233,15 @@ function buildMakeTestStages(labSteps: readonly TestStep[] = [labTestStep]): Tes
   };
   const engine = buildIntegrationStep("engine tests", engineTests, cores);
   return [
-    ...unitTestStages,
-    { steps: checks.map((step) => ({ ...step, buffersOutput: true })), atOnce: cores },
-    { steps: [toolchainStep, integration] },
+    unitTestStage,
     {
+      name: "checks",
+      steps: [...processTestSteps, ...checks.map((step) => ({ ...step, buffersOutput: true }))],
+      atOnce: cores,
+    },
+    { name: "integration", steps: [toolchainStep, integration] },
+    {
+      name: "engine and lab",
       steps: [
         { ...engine, command: ["nice", "-n", "5", ...engine.command], isQuiet: true },
         ...labSteps,
@@ -223,9 +251,25 @@ function buildMakeTestStages(labSteps: readonly TestStep[] = [labTestStep]): Tes
   ];
 }
 
-/** Tests that share the host's lab run one file after another, each in its own process. */
-function buildLabTestSteps(folder: string): TestStep[] {
-  return listTestFiles(folder).map((file) => buildNodeTestStep(file, [file]));
+/** Node would count a file in which no test has the wanted name as passed. */
+function listTestNames(file: string): string[] {
+  return readFileSync(join(repositoryRoot, file), "utf8").match(/(?<=\btest\(["`])[^"`]+/g) ?? [];
+}
+
+/**
+ * Tests that share the host's lab run one file after another, each in its own process.
+ *
+ * @param scenario words of the only tests' names, as they stand in the source; empty for all tests
+ */
+export function buildLabTestSteps(folder: string, scenario: string): TestStep[] {
+  const files = listTestFiles(folder).filter(
+    (file) => scenario === "" || listTestNames(file).some((name) => name.includes(scenario)),
+  );
+  if (files.length === 0)
+    throw new Error(`SCENARIO=${scenario}: no test in ${folder} has these words in its name`);
+  const pattern = scenario.replaceAll(/\W/g, (sign) => `\\${sign}`);
+  const options = scenario === "" ? [] : [`--test-name-pattern=${pattern}`];
+  return files.map((file) => buildNodeTestStep(file, [file], options));
 }
 
 /** Runs one test file in as many parallel labs as `LABS` says. */
@@ -311,7 +355,7 @@ function buildRepetitionSteps(): TestStep[] {
 
 /** The suites whose runner in test/suites.tsv is `special`: they need more than a list of files. */
 const specialSuiteBuilders: Readonly<Record<string, (scratchFolder: string) => TestStep[]>> = {
-  failed: () => selectFailedSteps(failedFilesFolder, buildMakeTestStages()),
+  processes: () => processTestSteps,
   journal: buildLogArchiveBenchSteps,
   examples: buildExampleTestSteps,
   model: () => [longSimulationStep, moreScenariosStep],
@@ -334,18 +378,20 @@ export async function buildSuiteStages(
 ): Promise<TestStage[]> {
   if (selection === undefined) return buildMakeTestStages();
   if (selection === "quick") return buildMakeTestStages([]);
-  if (selection === "unit") return unitTestStages;
+  if (selection === "unit") return [unitTestStage];
+  if (selection === "failed") return selectPendingStages(pendingStepsFolder, buildMakeTestStages());
   const suites = readTestSuites(repositoryRoot);
   const { runner, path = "" } = suites.find(({ name }) => name === selection) ?? {};
-  if (runner === "files") return [{ steps: buildLabTestSteps(path) }];
+  const scenario = process.env["SCENARIO"] ?? "";
+  if (runner === "files") return [{ name: selection, steps: buildLabTestSteps(path, scenario) }];
   if (runner === "labs") {
     const steps = await buildParallelLabSteps(path, scratchFolder);
-    return [{ steps, atOnce: steps.length }];
+    return [{ name: selection, steps, atOnce: steps.length }];
   }
   const buildSteps = runner === "special" ? specialSuiteBuilders[selection] : undefined;
   if (buildSteps === undefined) {
     const names = suites.map(({ name }) => name).join(", ");
     throw new Error(`there are no "${selection}" tests; there are ${names}`);
   }
-  return [{ steps: buildSteps(scratchFolder) }];
+  return [{ name: selection, steps: buildSteps(scratchFolder) }];
 }

@@ -6,14 +6,17 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, test } from "node:test";
 import { execa } from "execa";
+import { releaseRows } from "../../../scripts/build/testRunner/releaseRows.ts";
 import { readTestSuites } from "../../../scripts/build/testRunner/suites.ts";
+import { buildLabTestSteps } from "../../../scripts/build/testRunner/testSuites.ts";
 import { repository, source } from "../../e2e/lab/support.ts";
 
 const fakeSuites = `
-echo "ran $1 $ROLL$FAULT$EXAMPLE$RUNS$ROLL_KEEP$SIZE_PERCENT$UPDATE_GOLDEN$MAKEFLAGS"
+echo "ran $1 $ROLL$FAULT$EXAMPLE$RUNS$ROLL_KEEP$SIZE_PERCENT$SCENARIO$SEED$UPDATE_GOLDEN$MAKEFLAGS"
 [ "$1" != faults ] || eval "$IN_FAULTS"
 `;
 
+const rowCount = releaseRows.length;
 let folder: string;
 
 async function commitAll(): Promise<void> {
@@ -47,7 +50,7 @@ afterEach(() => {
 test("it runs the rows of the release page, and a second run only repeats the table", async () => {
   const first = await runRelease();
   assert.equal(first.exitCode, 0);
-  assert.match(first.stdout, /\n11 passed, 0 failed$/);
+  assert.ok(first.stdout.endsWith(`\n${rowCount} passed, 0 failed`));
   assert.deepEqual(
     first.stdout.match(/^make .*?(?= +passed)/gm),
     source("docs/contributing/releasing.md").match(/(?<=^\| `)make test-[^`]+/gm),
@@ -59,6 +62,26 @@ test("it runs the rows of the release page, and a second run only repeats the ta
   assert.equal(second.stdout.split("\ncommand ")[1], first.stdout.split("\ncommand ")[1]);
 });
 
+test("every long suite is a benchmark and says so, or has a row", () => {
+  const ungated = readTestSuites(repository)
+    .filter(({ about }) => !about.startsWith("benchmark: "))
+    .map(({ name }) => name)
+    .filter((name) => !releaseRows.some(([suite]) => suite === name));
+  assert.deepEqual(ungated, ["unit", "processes", "quick", "release", "failed"]);
+});
+
+test("a row's SCENARIO is in the name of exactly one test", () => {
+  const suites = readTestSuites(repository);
+  for (const [suite, { SCENARIO }] of releaseRows.filter(([, row]) => "SCENARIO" in row)) {
+    const { path } = suites.find(({ name }) => name === suite) ?? assert.fail(suite);
+    const names = buildLabTestSteps(path, SCENARIO).flatMap(
+      ({ name: file }) => source(file).match(/(?<=^test\(")[^"]+/gm) ?? [],
+    );
+    assert.equal(names.filter((name) => name.includes(SCENARIO)).length, 1, SCENARIO);
+  }
+  assert.throws(() => buildLabTestSteps("test/e2e/aging", "expiry"), /no test in test.e2e/);
+});
+
 test("the caller's variables do not change the set", async () => {
   const { ran } = await runRelease();
   assert.ok(ran.includes("examples patroni"));
@@ -67,6 +90,8 @@ test("the caller's variables do not change the set", async () => {
     FAULT: "zone",
     ROLL: "flag",
     RUNS: "3",
+    SCENARIO: "some",
+    SEED: "7",
     SIZE_PERCENT: "5",
     MAKEFLAGS: "-- STACK=prod",
   };
@@ -80,7 +105,8 @@ test("a failed row stops no other, and stays failed", async () => {
     await runRelease(),
   ]) {
     assert.equal(exitCode, 1);
-    assert.match(stdout, /^make test-faults \S+ +failed [^]*\n10 passed, 1 failed$/m);
+    assert.match(stdout, /^make test-faults \S+ +failed /m);
+    assert.ok(stdout.endsWith(`\n${rowCount - 1} passed, 1 failed`));
   }
 });
 
@@ -89,18 +115,18 @@ test("after Ctrl-C it continues with the interrupted row, in a new lab", async (
   assert.deepEqual([first.exitCode, first.ran.length], [1, 3]);
   assert.match(first.stdout, /^Interrupted[^]*^make test-faults \S+ +not run$/m);
   const second = await runRelease();
-  assert.deepEqual([second.exitCode, second.ran.length], [0, 9]);
+  assert.deepEqual([second.exitCode, second.ran.length], [0, rowCount - 2]);
   assert.match(second.stdout, /^lab removed\nran faults/m);
 });
 
 test("another commit or working tree reuses no result", async () => {
   await runRelease();
   await commitAll();
-  assert.equal((await runRelease()).ran.length, 11);
+  assert.equal((await runRelease()).ran.length, rowCount);
   for (const name of ["tracked", "untracked"]) {
     for (const text of ["one", "two"]) {
       writeFileSync(join(folder, name), text);
-      assert.equal((await runRelease()).ran.length, 11, `${name}: ${text}`);
+      assert.equal((await runRelease()).ran.length, rowCount, `${name}: ${text}`);
     }
   }
 });
@@ -110,5 +136,5 @@ test("a row during which the working tree changes does not count", async () => {
   assert.equal(exitCode, 1);
   assert.match(stdout, /working tree has changed[^]*\n2 passed, 0 failed$/);
   writeFileSync(join(folder, "tracked"), "");
-  assert.equal((await runRelease()).ran.length, 9);
+  assert.equal((await runRelease()).ran.length, rowCount - 2);
 });

@@ -197,14 +197,15 @@ describe(".ci/run", needs("make"), () => {
       }
       const env = { PATH: `${folder}/bin:${process.env["PATH"] ?? ""}` };
       const { exitCode, stdout } = await execa(join(folder, ".ci/run"), { env, reject: false });
-      return [exitCode, ...stdout.split("\n").filter((line) => line !== "")];
+      const lines = stdout.replaceAll(/^STAGE[^]*?^Processor: .*, \d+ cores; .*/gim, "(times)");
+      return [exitCode, ...lines.split("\n").filter((line) => line !== "")];
     } finally {
       rmSync(folder, { recursive: true });
     }
   }
   const record = (failed: number) => `[ "$1" = test ] || exit 0
     for step in types 'unit tests' 'command tests'; do
-      echo '{"passed":2,"failed":${failed},"failures":[],"skipped":[]}' > "$TEST_RESULTS_DIR/$step.report"
+      echo '{"passed":2,"failed":${failed},"failures":[],"skipped":[],"files":[],"beganAt":0,"endedAt":1}' > "$TEST_RESULTS_DIR/$step.report"
     done
     ${runner}`;
   const start = ["test.sh --debian", "npm ci"];
@@ -214,24 +215,32 @@ describe(".ci/run", needs("make"), () => {
       0,
       ...start,
       "npm test",
+      "(times)",
       "6 passed, 0 failed",
       "test.sh",
+      "(times)",
       "6 passed, 0 failed",
     ]);
   });
 
-  test("ends with the totals after the first step of npm test that fails", async () => {
-    assert.deepEqual(await runCi(record(1)), [
-      1,
-      ...start,
-      "npm test",
-      "Not started:",
-      "unit tests",
-      "command tests",
-      "Failed (`make test-failed` repeats these):",
-      "types: (see above)",
-      "2 passed, 1 failed",
-    ]);
+  test("ends with every failure of npm test, and the totals", async () => {
+    const [exitCode, ...lines] = await runCi(record(1));
+    assert.deepEqual(
+      [exitCode, ...lines.slice(-5)],
+      [
+        2,
+        "Failed (`make test-failed` repeats these):",
+        "unit tests: (see above)",
+        "command tests: (see above)",
+        "types: (see above)",
+        "6 passed, 3 failed",
+      ],
+    );
+  });
+
+  test("fails if npm test fails, whatever it has recorded", async () => {
+    const [exitCode] = await runCi(record(0).replace("exec ", "") + "; exit 7");
+    assert.equal(exitCode, 7);
   });
 
   test("fails, and ends with the totals, if the rest of make test fails", async () => {

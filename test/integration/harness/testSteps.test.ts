@@ -10,19 +10,22 @@ import {
   writeFileSync,
 } from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { join, relative } from "node:path";
 import { after, test } from "node:test";
 import { execa } from "execa";
 import {
-  recordFailedFiles,
+  markStepsPending,
   runTestStages,
-  selectFailedSteps,
+  selectPendingStages,
 } from "../../../scripts/build/testRunner/testStages.ts";
 import {
+  getStepFile,
   repositoryRoot,
   runTestStep,
   type TestStep,
 } from "../../../scripts/build/testRunner/testStep.ts";
+import { buildSuiteStages } from "../../../scripts/build/testRunner/testSuites.ts";
+import { describeCache } from "../../../scripts/build/testRunner/testTimes.ts";
 import { parseDeadlineFactor } from "../../support/deadline.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "etcd-steps-"));
@@ -35,12 +38,12 @@ delete process.env["TEST_HAS_OWN_NETWORK"];
 
 function writeModule(name: string, text: string) {
   writeFileSync(join(folder, name), text);
-  return join(folder, name);
+  return relative(repositoryRoot, join(folder, name));
 }
-const writeTest = (name: string, body: string) =>
+const writeTest = (name: string, body: string, top = "") =>
   writeModule(
     `${name}.test.ts`,
-    `import fs from "node:fs"; import { test } from "node:test"; test("it", () => { ${body} });`,
+    `import fs from "node:fs"; import { after, test } from "node:test"; ${top}; test("it", () => { ${body} });`,
   );
 const buildStep = (files: string[], ...flags: string[]): TestStep => ({
   name: "some",
@@ -70,21 +73,47 @@ test("each file has a network namespace of its own", async (t) => {
   assert.equal(new Set([...namespaces, readlinkSync("/proc/self/ns/net")]).size, 3);
 });
 
-test("only the files that failed are repeated, until they pass", async (t) => {
-  t.mock.method(console, "log", () => undefined);
-  const bad = {
-    throws: "throw 1",
-    killed: "process.kill(process.pid, 9)",
-    unparsed: "(",
+function prepareRepeats(...steps: TestStep[]) {
+  const pending = mkdtempSync(join(folder, "pending-"));
+  markStepsPending(pending, steps);
+  return {
+    run: (step: TestStep) =>
+      runTestStep(step, mkdtempSync(join(folder, "run-")), "", getStepFile(pending, step)),
+    select: () => selectPendingStages(pending, [{ name: "all", steps }])[0]?.steps,
   };
-  const files = Object.entries(bad).map(([name, body]) => writeTest(name, body));
-  const step = buildStep([writeTest("good", ""), ...files]);
-  const stages = [{ steps: [step, { ...step, name: "other" }] }];
-  recordFailedFiles(folder, step, await runStep(step));
-  assert.deepEqual(selectFailedSteps(folder, stages), [{ ...step, files }]);
-  for (const name of Object.keys(bad)) writeTest(name, "");
-  recordFailedFiles(folder, step, await runStep({ ...step, files }));
-  assert.deepEqual(selectFailedSteps(folder, stages), []);
+}
+
+test("only failed files and steps that never started are left to repeat", async (t) => {
+  t.mock.method(console, "log", () => undefined);
+  const files = [
+    writeTest("throws", "throw 1"),
+    writeTest("killed", "process.kill(process.pid, 9)"),
+    writeTest("unparsed", "("),
+    writeTest("hook", "", "after(() => { throw 1; })"),
+  ];
+  const step = buildStep([writeTest("good", ""), ...files], "--test-concurrency=2");
+  const other = { ...step, name: "other" };
+  const { run, select } = prepareRepeats(step, other, { ...step, name: "skipped", skip: "why" });
+  await run(step);
+  assert.deepEqual(select(), [{ ...step, files }, other]);
+  for (const name of ["throws", "killed", "unparsed"]) writeTest(name, "");
+  const again = await run({ ...step, files });
+  assert.deepEqual([again.files.length, select()?.[0]?.files], [4, files.slice(-1)]);
+  const good = writeTest("good", "throw 1");
+  await run({ ...step, files: [good] });
+  assert.deepEqual(select()?.[0]?.files, [good, ...files.slice(-1)]);
+});
+
+test("a file that passed before the runner was interrupted is not repeated", async (t) => {
+  t.mock.method(console, "log", () => undefined);
+  const files = [
+    writeTest("first", ""),
+    writeTest("second", "process.kill(process.ppid, 2); throw 1"),
+  ];
+  const step = buildStep([...files, writeTest("third", "")], "--test-concurrency=1");
+  const { run, select } = prepareRepeats(step);
+  await run(step);
+  assert.deepEqual(select()?.[0]?.files, step.files?.slice(1));
 });
 
 test("a quiet step prints only what fails, with the output of that file", async (t) => {
@@ -121,15 +150,41 @@ test("a quiet step prints only what fails, with the output of that file", async 
   );
 });
 
-test("no step starts after a failure, except in a long suite", async (t) => {
+test("only a failure in a stage that stops the run keeps later stages from starting", async (t) => {
   t.mock.method(console, "log", () => undefined);
-  const stages = [["true", "false", "echo"], ["pwd"]].map((names) => ({
+  const buildStage = (stopsRun: boolean, ...names: string[]) => ({
+    name: "some",
+    stopsRun,
     steps: names.map((name): TestStep => ({ name, command: [name], buffersOutput: true })),
-  }));
-  const listStarted = async (stops: boolean) =>
-    [...(await runTestStages(stages, stops, runStep)).keys()].map(({ name }) => name);
-  assert.deepEqual(await listStarted(true), ["true", "false"]);
-  assert.deepEqual(await listStarted(false), ["true", "false", "echo", "pwd"]);
+  });
+  const listStarted = async (...stages: ReturnType<typeof buildStage>[]) =>
+    [...(await runTestStages(stages, runStep)).keys()].map(({ name }) => name);
+  const last = buildStage(false, "pwd");
+  assert.deepEqual(await listStarted(buildStage(true, "false", "echo"), last), ["false", "echo"]);
+  assert.deepEqual(
+    await listStarted(buildStage(true, "true"), buildStage(false, "false", "echo"), last),
+    ["true", "false", "echo", "pwd"],
+  );
+});
+
+test("of make test's stages, only npm test stops the run", async () => {
+  const stages = await buildSuiteStages(undefined, folder);
+  assert.deepEqual(
+    stages.filter(({ stopsRun }) => stopsRun).map(({ name }) => name),
+    ["npm test"],
+  );
+});
+
+test("the cache counts as filled only if the run has built nothing", () => {
+  const [engine, etcd] = ["engine-0123456789abcdef", "etcd-3.7.4-0123456789abcdef"];
+  assert.deepEqual(
+    [[], [engine], [engine, etcd]].map((before) => describeCache(before, [engine, etcd])),
+    [
+      "Cache: empty; this run built engine, etcd-3.7.4",
+      "Cache: partly filled; this run built etcd-3.7.4",
+      "Cache: filled; this run built no tool",
+    ],
+  );
 });
 
 test("loading a suite finds a stale file or name, and runs nothing", async () => {
@@ -139,7 +194,11 @@ test("loading a suite finds a stale file or name, and runs nothing", async () =>
     `import fs from "node:fs"; export const start = fs.writeFileSync("${ran}", "");`,
   );
   const load = async (text: string) => {
-    const args = ["--no-warnings", "scripts/build/testImports.ts", writeModule("suite.ts", text)];
+    const args = [
+      "--no-warnings",
+      "scripts/build/testImports.ts",
+      join(repositoryRoot, writeModule("suite.ts", text)),
+    ];
     const { exitCode, stderr } = await execa(process.execPath, args, {
       cwd: repositoryRoot,
       reject: false,
