@@ -31,13 +31,29 @@ export interface CallResult {
 
 const require = createRequire(import.meta.url);
 
-// Shared libraries, such as AWS's SDK, read the real `process.env`.
 const environmentOfCall = new AsyncLocalStorage<NodeJS.ProcessEnv>();
-let ownEnvironment = process.env;
-Object.defineProperty(process, "env", {
-  get: () => environmentOfCall.getStore() ?? ownEnvironment,
-  set: (value: NodeJS.ProcessEnv) => (ownEnvironment = value),
-});
+let runningCalls = 0;
+
+/**
+ * Makes `process.env` the environment of the call that reads it, for shared libraries such as AWS's
+ * SDK. Between calls it is a plain property again, because `mock.property` cannot restore a getter.
+ */
+function beginCall(): void {
+  runningCalls += 1;
+  if (runningCalls > 1) return;
+  let own = process.env;
+  Object.defineProperty(process, "env", {
+    get: () => environmentOfCall.getStore() ?? own,
+    set: (value: NodeJS.ProcessEnv) => (own = value),
+  });
+}
+
+function endCall(): void {
+  runningCalls -= 1;
+  if (runningCalls > 0) return;
+  const value = environmentOfCall.exit(() => process.env);
+  Object.defineProperty(process, "env", { value, writable: true });
+}
 
 /** The standard streams are files, so that the program's children can inherit them. */
 function openStandardStreams(input: string) {
@@ -128,11 +144,13 @@ export async function runAsProcess(
   const environment = Object.fromEntries(variables.filter(([, value]) => value !== undefined));
   const folderBefore = process.cwd();
   if (cwd !== undefined) process.chdir(cwd);
+  beginCall();
   environmentOfCall.run(environment, program, own, load);
   const timer = setTimeout(exit.resolve, scaleDeadline(120_000), NaN);
   const exitCode = await exit.promise;
   clearTimeout(timer);
   environmentOfCall.run(environment, () => own.emit("exit", exitCode));
+  endCall();
   if (cwd !== undefined) process.chdir(folderBefore);
   const [stdout = "", stderr = ""] = standard
     .close()
