@@ -41,6 +41,9 @@ async function startJob(name: string) {
   await until("the job runs", () => existsSync(file), 30);
   const pids = readFileSync(file, "utf8").trim().split(" ");
   const countRunning = () => pids.filter((pid) => readProcessFile(pid, "cmdline") !== "").length;
+  // A process has no command line while it calls exec.
+  const isSleeping = (pid: string) => readProcessFile(pid, "cmdline").startsWith("sleep");
+  await until("its children sleep", () => pids.slice(1).every(isSleeping), 30);
   assert.equal(countRunning(), 3);
   return { ...run, pids, countRunning, key: await readKey(name) };
 }
