@@ -19,15 +19,23 @@ async function waitUntilIdle() {
   await once(process, "beforeExit");
 }
 
+/** Messages queue behind each other, so one that a failed run could not send would fail the rest. */
+function resetLog() {
+  const file = require.resolve("@pulumi/pulumi/log/index.js");
+  const shared = require.cache[file];
+  Reflect.deleteProperty(require.cache, file);
+  Object.assign(log, require(file));
+  // Modules that load later must get the object that the next reset reaches.
+  require.cache[file] = shared;
+}
+
 function resetSdk(request) {
   const { project, stack, parallel, monitorAddress, dryrun, organization, argsList } = request;
   const [engine] = argsList;
   settings.resetOptions(project, stack, parallel, engine, monitorAddress, dryrun, organization);
   setAllConfig(Object.fromEntries(request.configMap), request.configsecretkeysList);
   getStore().terminated = false;
-  // Messages queue behind each other, so one that a failed run could not send would block the rest.
-  Reflect.deleteProperty(require.cache, require.resolve("@pulumi/pulumi/log/index.js"));
-  Object.assign(log, require("@pulumi/pulumi/log/index.js"));
+  resetLog();
   for (const event of ["uncaughtException", "unhandledRejection", "beforeExit", "exit"])
     process.removeAllListeners(event);
 }
