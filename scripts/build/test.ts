@@ -3,7 +3,8 @@
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { buildNamedFileSteps, TestSelectionError } from "./testRunner/namedFiles.ts";
+import { TestSelectionError } from "./testRunner/chosen.ts";
+import { buildNamedFileSteps } from "./testRunner/namedFiles.ts";
 import { readFileCosts, readHostSeconds } from "./testRunner/testCost.ts";
 import { otherLabSkipReason } from "./testRunner/testResults.ts";
 import { markStepsPending, runTestStages, type TestStage } from "./testRunner/testStages.ts";

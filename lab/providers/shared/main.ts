@@ -4,6 +4,7 @@ import { flushCompileCache } from "node:module";
 
 import { connectEngineLog } from "./engineLog.ts";
 import { formatProviderError } from "./errors.ts";
+import { listenOnLoopback } from "./listen.ts";
 import { grpc, providerGrpc } from "./proto.ts";
 import type { LabProvider } from "./provider.ts";
 import { ProviderGrpcService } from "./service.ts";
@@ -28,21 +29,13 @@ export async function serveProvider(
   });
   const service = new ProviderGrpcService(provider, connectEngineLog(engineAddress));
   server.addService(providerGrpc.ResourceProviderService, service.methods());
-  return new Promise((resolve, reject) => {
-    server.bindAsync("127.0.0.1:0", grpc.ServerCredentials.createInsecure(), (error, port) => {
-      if (error === null) {
-        resolve({
-          port,
-          stop: () => {
-            server.forceShutdown();
-            provider.stop();
-          },
-        });
-      } else {
-        reject(error);
-      }
-    });
-  });
+  return {
+    port: await listenOnLoopback(server),
+    stop: () => {
+      server.forceShutdown();
+      provider.stop();
+    },
+  };
 }
 
 /**

@@ -2,6 +2,9 @@
 
 import assert from "node:assert/strict";
 
+/** An argument or a variable names no test that this run can start. */
+export class TestSelectionError extends Error {}
+
 /**
  * The names that match a filter: a comma-separated list of case names, or of their first words. An
  * empty filter matches all.

@@ -2,12 +2,10 @@
 
 import { existsSync, globSync, realpathSync, statSync } from "node:fs";
 import { basename, relative, resolve } from "node:path";
+import { TestSelectionError } from "./chosen.ts";
 import { readTestSuites, type TestSuite } from "./suites.ts";
 import { repositoryRoot, type TestStep } from "./testStep.ts";
 import { buildNodeTestStep, commandTestStep, jestStep, slowLabTests } from "./testSuites.ts";
-
-/** An argument names no test that `npm test` can run. */
-export class TestSelectionError extends Error {}
 
 const isWithin = (file: string, path: string): boolean =>
   path === "" || file === path || file.startsWith(`${path}/`);

@@ -4,7 +4,7 @@ import { existsSync, mkdtempSync, readdirSync, readFileSync } from "node:fs";
 import { availableParallelism } from "node:os";
 import { basename, join } from "node:path";
 import { execaSync } from "execa";
-import { chosen } from "./chosen.ts";
+import { chosen, TestSelectionError } from "./chosen.ts";
 import { prepareParallelLabs, planParallelLabs } from "./parallelLabs.ts";
 import { readTestSuites } from "./suites.ts";
 import { selectPendingStages, type TestStage } from "./testStages.ts";
@@ -161,9 +161,14 @@ const isRoot = process.getuid?.() === 0;
 const skip = !isRoot && "need root, for mounts, namespaces and Debian packages";
 const ownNetwork = isRoot ? ["--import=./scripts/build/testNetwork.ts"] : [];
 
-function buildIntegrationStep(name: string, files: readonly string[], atOnce: number): TestStep {
-  const options = [...ownNetwork, `--test-concurrency=${atOnce}`];
-  return { ...buildNodeTestStep(name, files, options), skip };
+function buildIntegrationStep(
+  name: string,
+  files: readonly string[],
+  atOnce: number,
+  options: readonly string[] = ["--import=./test/support/fileDeadline.ts"],
+): TestStep {
+  const allOptions = [...ownNetwork, ...options, `--test-concurrency=${atOnce}`];
+  return { ...buildNodeTestStep(name, files, allOptions), skip };
 }
 
 /** A linter from Debian's packages, which only root can install. */
@@ -266,7 +271,9 @@ export function buildLabTestSteps(folder: string, scenario: string): TestStep[] 
     (file) => scenario === "" || listTestNames(file).some((name) => name.includes(scenario)),
   );
   if (files.length === 0)
-    throw new Error(`SCENARIO=${scenario}: no test in ${folder} has these words in its name`);
+    throw new TestSelectionError(
+      `SCENARIO=${scenario}: no test in ${folder} has these words in its name`,
+    );
   const pattern = scenario.replaceAll(/\W/g, (sign) => `\\${sign}`);
   const options = scenario === "" ? [] : [`--test-name-pattern=${pattern}`];
   return files.map((file) => buildNodeTestStep(file, [file], options));
@@ -344,7 +351,8 @@ function buildRepetitionSteps(): TestStep[] {
   const search = ["grep", "--untracked", "-l", "support/repetitions.ts", "test/integration"];
   const files = execaSync("git", search, { cwd: repositoryRoot }).stdout.split("\n");
   const labFiles = slowLabTests.filter((file) => file.startsWith("test/integration/"));
-  const step = buildIntegrationStep("repetitions", [...files, ...labFiles], cores);
+  // With all their cases, some files outlast the deadline of `make test`.
+  const step = buildIntegrationStep("repetitions", [...files, ...labFiles], cores, []);
   return [
     toolchainStep,
     // Without root this must fail, because a release would count skipped tests as passed.
@@ -376,13 +384,19 @@ export async function buildSuiteStages(
   selection: string | undefined,
   scratchFolder: string,
 ): Promise<TestStage[]> {
+  const suites = readTestSuites(repositoryRoot);
+  const { runner, path = "" } = suites.find(({ name }) => name === selection) ?? {};
+  const scenario = process.env["SCENARIO"] ?? "";
+  if (scenario !== "" && runner !== "files") {
+    const names = suites.filter((suite) => suite.runner === "files").map(({ name }) => name);
+    throw new TestSelectionError(
+      `SCENARIO=${scenario} selects tests only in these suites: ${names.join(", ")}. Leave it out here; \`make help\` says what selects the tests of the others.`,
+    );
+  }
   if (selection === undefined) return buildMakeTestStages();
   if (selection === "quick") return buildMakeTestStages([]);
   if (selection === "unit") return [unitTestStage];
   if (selection === "failed") return selectPendingStages(pendingStepsFolder, buildMakeTestStages());
-  const suites = readTestSuites(repositoryRoot);
-  const { runner, path = "" } = suites.find(({ name }) => name === selection) ?? {};
-  const scenario = process.env["SCENARIO"] ?? "";
   if (runner === "files") return [{ name: selection, steps: buildLabTestSteps(path, scenario) }];
   if (runner === "labs") {
     const steps = await buildParallelLabSteps(path, scratchFolder);

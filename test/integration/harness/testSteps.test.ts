@@ -150,6 +150,39 @@ test("a quiet step prints only what fails, with the output of that file", async 
   );
 });
 
+test("a file that never ends fails at its deadline", async (t) => {
+  const log = t.mock.method(console, "log", () => undefined);
+  const shortenMinutes = writeModule(
+    "clock.mjs",
+    "const real = setTimeout; globalThis.setTimeout = (run, ms) => real(run, ms >= 60_000 ? 1 : ms);",
+  );
+  const leaking = writeTest("leaking", "", "setInterval(() => undefined, 1000)");
+  const step = buildStep(
+    [leaking],
+    `--import=${join(repositoryRoot, shortenMinutes)}`,
+    "--import=./test/support/fileDeadline.ts",
+  );
+  const { files } = await runStep({ ...step, env: { TEST_DEADLINE_FACTOR: "2" } });
+  assert.deepEqual(
+    files.map(({ file, hasPassed }) => [file, hasPassed]),
+    [[leaking, false]],
+  );
+  const printed = log.mock.calls.map((call) => String(call.arguments[0])).join();
+  assert.match(printed, /This file has not ended in 10 minutes\. Still open: /);
+});
+
+test("SCENARIO is refused where it would select nothing", async (t) => {
+  process.env["SCENARIO"] = "some words";
+  t.after(() => delete process.env["SCENARIO"]);
+  for (const suite of [undefined, "faults", "examples"]) {
+    await assert.rejects(
+      buildSuiteStages(suite, folder),
+      /SCENARIO=some words selects tests only in these suites: crash, /,
+    );
+  }
+  await assert.rejects(buildSuiteStages("crash", folder), /no test in test\/e2e\/crash has these/);
+});
+
 test("only a failure in a stage that stops the run keeps later stages from starting", async (t) => {
   t.mock.method(console, "log", () => undefined);
   const buildStage = (stopsRun: boolean, ...names: string[]) => ({

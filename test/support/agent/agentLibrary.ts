@@ -1,9 +1,8 @@
 /** Loads the agent's code for a folder that stands for a machine's /. */
 
 import { createRequire } from "node:module";
-import { join } from "node:path";
 import { compileFunction } from "node:vm";
-import { buildSync } from "esbuild";
+import { bundleSources } from "../inProcess/bundleSources.ts";
 
 export type RootedAgent = typeof import("./rootedModules.ts");
 
@@ -11,18 +10,7 @@ type Evaluate = (module: object, require: NodeJS.Require) => void;
 let evaluate: Evaluate | undefined;
 
 function compileModules(): Evaluate {
-  const { outputFiles } = buildSync({
-    entryPoints: [join(import.meta.dirname, "rootedModules.ts")],
-    bundle: true,
-    // All instances share the large packages, which Node loads once and from its compile cache.
-    external: ["@aws-sdk/*", "@smithy/*", "@grpc/*", "etcd3", "zod"],
-    supported: { "dynamic-import": false },
-    write: false,
-    platform: "node",
-    target: "node24",
-    format: "cjs",
-  });
-  const code = outputFiles[0]?.text ?? "";
+  const code = bundleSources('export * from "./test/support/agent/rootedModules.ts";');
   return compileFunction(code, ["module", "require"], { filename: "library.cjs" }) as Evaluate;
 }
 

@@ -10,6 +10,7 @@ import { join } from "node:path";
 import type { sendUnaryData, ServerUnaryCall } from "@grpc/grpc-js";
 import languageGrpc from "@pulumi/pulumi/proto/language_grpc_pb.js";
 import language from "@pulumi/pulumi/proto/language_pb.js";
+import { listenOnLoopback } from "../../../lab/providers/shared/listen.ts";
 import { grpc, pluginInfo } from "../../../lab/providers/shared/proto.ts";
 import { scaleDeadline } from "../deadline.ts";
 
@@ -84,13 +85,8 @@ export async function serveProgram(env: Variables) {
       );
     },
   });
-  const bound = Promise.withResolvers<number>();
-  server.bindAsync("127.0.0.1:0", grpc.ServerCredentials.createInsecure(), (error, port) => {
-    if (error === null) bound.resolve(port);
-    else bound.reject(error);
-  });
   return {
-    address: `127.0.0.1:${await bound.promise}`,
+    address: `127.0.0.1:${await listenOnLoopback(server)}`,
     /** Waits for the program's end, kills one that outlives its engine, and returns what it has printed. */
     async stop(): Promise<string> {
       const timer = setTimeout(() => {

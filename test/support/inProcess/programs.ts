@@ -4,15 +4,16 @@
  * terminals, kills, locks, memory or Node's own variables starts a real process instead.
  */
 
-import { existsSync, renameSync, writeFileSync } from "node:fs";
+import { existsSync } from "node:fs";
 import { createRequire } from "node:module";
 import { dirname, join } from "node:path";
 import { computeCacheKey } from "../../../lab/toolchain/cacheEntry.ts";
+import { writeFileIfChanged } from "../../../scripts/build/package/bundle.mjs";
 import { shippedCommand } from "../shippedCommand.ts";
+import { bundleSources } from "./bundleSources.ts";
 import { runAsProcess, type CallOptions, type CallResult, type Program } from "./standInProcess.ts";
 
-const repository = join(import.meta.dirname, "../../..");
-const cacheFolder = join(repository, "node_modules/.cache");
+const cacheFolder = join(import.meta.dirname, "../../../node_modules/.cache");
 const require = createRequire(import.meta.url);
 
 const entryPoints = {
@@ -23,21 +24,10 @@ const entryPoints = {
 };
 
 function bundleProgram(contents: string): string {
-  const { buildSync } = require("esbuild") as typeof import("esbuild");
-  const { outputFiles } = buildSync({
-    stdin: { contents, resolveDir: repository },
-    bundle: true,
-    external: ["@aws-sdk/*", "@smithy/*", "@grpc/*", "etcd3", "protobufjs", "signal-exit", "zod"],
-    supported: { "dynamic-import": false },
-    // The command finds its manual and its remote programs where the shipped one does.
-    define: {
-      "import.meta.dirname": JSON.stringify(join(dirname(shippedCommand), "../dist/cli/lib")),
-    },
-    write: false,
-    platform: "node",
-    format: "cjs",
-  });
-  return `module.exports = (process, require) => {\n${outputFiles[0]?.text ?? ""}\n};\n`;
+  // The command finds its manual and its remote programs where the shipped one does.
+  const folder = JSON.stringify(join(dirname(shippedCommand), "../dist/cli/lib"));
+  const code = bundleSources(contents, { "import.meta.dirname": folder });
+  return `module.exports = (process, require) => {\n${code}\n};\n`;
 }
 
 const programs = new Map<string, Program>();
@@ -48,12 +38,10 @@ function loadProgram(name: keyof typeof entryPoints): Program {
   if (loaded !== undefined) return loaded;
   // Building the shipped command has left a hash of all sources in this file.
   const sources = { file: join(cacheFolder, "etcd-cluster-bundles") };
-  const key = computeCacheKey([sources, { file: import.meta.filename }]);
+  const bundler = { file: join(import.meta.dirname, "bundleSources.ts") };
+  const key = computeCacheKey([sources, bundler, { file: import.meta.filename }]);
   const file = join(cacheFolder, `etcd-cluster-${name}-${key}.cjs`);
-  if (!existsSync(file)) {
-    writeFileSync(`${file}.${process.pid}`, bundleProgram(entryPoints[name]));
-    renameSync(`${file}.${process.pid}`, file);
-  }
+  if (!existsSync(file)) writeFileIfChanged(file, bundleProgram(entryPoints[name]));
   const program = require(file) as Program;
   programs.set(name, program);
   return program;

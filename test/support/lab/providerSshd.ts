@@ -18,6 +18,7 @@ import { scaleDeadline } from "../deadline.ts";
 import { eventually } from "../poll.ts";
 import { reservePort } from "../ports.ts";
 
+import { listenOnLoopback } from "../../../lab/providers/shared/listen.ts";
 import { empty, type engine, engineGrpc, grpc } from "../../../lab/providers/shared/proto.ts";
 
 /** A real sshd on loopback, and how to log in there. */
@@ -140,15 +141,7 @@ export async function startEngine(): Promise<{
       callback(null, new empty.Empty());
     },
   });
-  const port = await new Promise<number>((resolve, reject) => {
-    server.bindAsync("127.0.0.1:0", grpc.ServerCredentials.createInsecure(), (error, bound) => {
-      if (error === null) {
-        resolve(bound);
-      } else {
-        reject(error);
-      }
-    });
-  });
+  const port = await listenOnLoopback(server);
   return {
     address: `127.0.0.1:${port}`,
     logged,
