@@ -122,14 +122,17 @@ test("a member that accepts no new connection is told from one that is down", as
   await cluster.serving("m1");
 
   const tls = await cluster.issueNamelessClient();
-  const leak = async (count: number): Promise<string> => {
+  /** Without `isAccepted`, the connections beyond etcd's limit stay in the accept queue. */
+  const leak = async (count: number, isAccepted = true): Promise<string> => {
     const source = allocateAddress();
-    const sockets = Array.from({ length: count }, () => dial(address, source));
-    leaked.push(...sockets);
-    await Promise.all(sockets.map(async (socket) => once(socket, "connect")));
-    // etcd closes a connection whose TLS handshake takes over ten seconds.
-    for (const socket of sockets)
-      connectTls({ socket, host: address, ...tls }).on("error", () => undefined);
+    // One at a time, because etcd closes a connection whose TLS handshake takes over ten seconds.
+    for (let at = 0; at < count; at += 1) {
+      const socket = dial(address, source);
+      leaked.push(socket);
+      await once(socket, "connect");
+      const secure = connectTls({ socket, host: address, ...tls }).on("error", () => undefined);
+      if (isAccepted) await once(secure, "secureConnect");
+    }
     return source;
   };
   const readStatus = async () => {
@@ -144,8 +147,8 @@ test("a member that accepts no new connection is told from one that is down", as
   await leak(1);
   const [most, some] = [await leak(300), await leak(49)];
   assert.deepEqual(await readStatus(), well);
-  const many = await leak(70);
-  assert.deepEqual(await readStatus(), {
+  const many = await leak(70, false);
+  const atLimit = {
     // The command of an earlier release would take any other health for a lost quorum.
     health: "healthy",
     role: "leader",
@@ -158,6 +161,10 @@ test("a member that accepts no new connection is told from one that is down", as
       ],
     },
     notice: `etcd is at its connection limit, with 420 connections: 300 from ${most}, 70 from ${many}, 49 from ${some}`,
+  };
+  // etcd takes its last connections from the queue in its own time.
+  await eventually(async () => {
+    assert.deepEqual(await readStatus(), atLimit);
   });
 
   const backup = await cluster.agent("m1", "backup", "--reason", "test");
