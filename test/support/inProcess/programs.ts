@@ -4,11 +4,10 @@
  * terminals, kills, locks, memory or Node's own variables starts a real process instead.
  */
 
-import { existsSync } from "node:fs";
+import { existsSync, renameSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { dirname, join } from "node:path";
 import { computeCacheKey } from "../../../lab/toolchain/cacheEntry.ts";
-import { writeFileIfChanged } from "../../../scripts/build/package/bundle.mjs";
 import { shippedCommand } from "../shippedCommand.ts";
 import { bundleSources } from "./bundleSources.ts";
 import { runAsProcess, type CallOptions, type CallResult, type Program } from "./standInProcess.ts";
@@ -41,7 +40,10 @@ function loadProgram(name: keyof typeof entryPoints): Program {
   const bundler = { file: join(import.meta.dirname, "bundleSources.ts") };
   const key = computeCacheKey([sources, bundler, { file: import.meta.filename }]);
   const file = join(cacheFolder, `etcd-cluster-${name}-${key}.cjs`);
-  if (!existsSync(file)) writeFileIfChanged(file, bundleProgram(entryPoints[name]));
+  if (!existsSync(file)) {
+    writeFileSync(`${file}.${process.pid}`, bundleProgram(entryPoints[name]));
+    renameSync(`${file}.${process.pid}`, file);
+  }
   const program = require(file) as Program;
   programs.set(name, program);
   return program;
