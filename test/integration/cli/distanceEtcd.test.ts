@@ -295,7 +295,9 @@ describe("the switch", () => {
       return ask(operation, signal);
     };
     await verifyMigration(request, await migrateKeys(request));
-    assert.deepEqual(request.report.said, [
+    // Whether the burst outlasts the three seconds after which this notice comes is up to the host.
+    const said = request.report.said.filter((line) => !line.startsWith("The switch is waiting"));
+    assert.deepEqual(said, [
       "the writes just before the switch take more than 0 s to copy: all keys are compared again",
     ]);
     assert.deepEqual([await dump(fresh), bursts], [await dump(old), []]);
