@@ -133,6 +133,8 @@ export const paths = {
   memoryPeak: `${agentRootFolder}/run/etcd-cluster/memory-peak`,
   /** The instance id, as the firmware of a Nitro machine shows it. */
   assetTag: `${agentRootFolder}/sys/class/dmi/id/board_asset_tag`,
+  /** The kernel's random id of this boot. */
+  bootId: "/proc/sys/kernel/random/boot_id",
   /** systemd creates this file if the machine is a container. */
   container: `${agentRootFolder}/run/systemd/container`,
   /** Debian's packages create this file when they need a reboot. */
