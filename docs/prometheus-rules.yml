@@ -130,8 +130,8 @@ groups:
           severity: critical
           cluster: "etcd"
         annotations:
-          summary: "Within the last hour the cluster repaired itself in a way that may have lost acknowledged writes: it recovered from a lost majority, or a member gave up data that differed from the others'. Or etcd found that keys have vanished."
-          description: "After a recovery, restart clients that cache without watching, such as Vault, at once: until then they may serve what was lost, and lose the writes that they acknowledge. Tell the owners of all clients to check their last writes; watches have ended, and revisions have jumped. For a week, `etcd-cluster status` says what happened, from which copy, and what may be missing. The alarm clears after an hour. After a member differed, follow docs/runbooks/members.md#find-the-writes-that-a-diverged-member-had. For vanished keys, follow docs/runbooks/restore.md#keys-have-vanished."
+          summary: "Within the last hour the cluster repaired itself in a way that may have lost acknowledged writes: it recovered from a lost majority, or a member gave up data that differed from the others'. Or keys have vanished, or values are damaged."
+          description: "After a recovery, restart clients that cache without watching, such as Vault, at once: until then they may serve what was lost, and lose the writes that they acknowledge. Tell the owners of all clients to check their last writes; watches have ended, and revisions have jumped. For a week, `etcd-cluster status` says what happened, from which copy, and what may be missing. The alarm clears after an hour. After a member differed, follow docs/runbooks/members.md#find-the-writes-that-a-diverged-member-had. For vanished keys, follow docs/runbooks/restore.md#keys-have-vanished. Run `status` again some minutes after a recovery: for damaged values, follow docs/runbooks/restore.md#values-are-damaged."
           runbook: "docs/operations.md#possible-data-loss"
       - alert: EtcdNoHealthyTarget
         expr: "max(aws_networkelb_healthy_host_count_maximum{load_balancer=~\"net/etcd/.+\"}) < 1"

@@ -35,6 +35,8 @@ export interface LossNoticeId {
   readonly source?: string | undefined;
   /** Set if etcd has found that a compaction deleted live keys. */
   readonly hasVanishedKeys?: boolean | undefined;
+  /** Set if the generation's source has values that the backups and the log archive contradict. */
+  readonly hasDamagedValues?: boolean | undefined;
 }
 
 /** The fields of the cluster record that show which proposed recoveries took place. */
@@ -50,19 +52,21 @@ export function buildLossNoticePrefix(member: string, at: number): string {
 }
 
 export function buildLossNoticeKey(id: LossNoticeId): string {
-  const { member, at, generation, source, hasVanishedKeys } = id;
-  const step =
-    source?.slice(bucketKeys.source("").length) ??
-    (hasVanishedKeys === true ? "vanished" : "diverged");
-  return `${buildLossNoticePrefix(member, at)}-g${generation}-${step}.json`;
+  return `${buildLossNoticePrefix(id.member, id.at)}-g${id.generation}-${nameLossStep(id)}.json`;
+}
+
+function nameLossStep({ source, hasVanishedKeys, hasDamagedValues }: LossNoticeId): string {
+  if (source !== undefined) return source.slice(bucketKeys.source("").length);
+  if (hasVanishedKeys === true) return "vanished";
+  return hasDamagedValues === true ? "damaged" : "diverged";
 }
 
 const lossNoticeKeyPattern = new RegExp(
-  String.raw`^events/(${memberNamePattern})/\.losses/(\d{14})-g([1-9]\d{0,8})-(?:diverged|(vanished)|([0-9a-f]{64}))\.json$`,
+  String.raw`^events/(${memberNamePattern})/\.losses/(\d{14})-g([1-9]\d{0,8})-(?:(diverged|vanished|damaged)|([0-9a-f]{64}))\.json$`,
 );
 
 function parseLossNoticeKey(key: string): LossNoticeId | undefined {
-  const [, member, at, generation, vanished, digits] = lossNoticeKeyPattern.exec(key) ?? [];
+  const [, member, at, generation, step, digits] = lossNoticeKeyPattern.exec(key) ?? [];
   if (member === undefined) return undefined;
   const source = digits === undefined ? {} : { source: bucketKeys.source(digits) };
   return {
@@ -70,7 +74,8 @@ function parseLossNoticeKey(key: string): LossNoticeId | undefined {
     at: Number(at),
     generation: Number(generation),
     ...source,
-    ...(vanished !== undefined && { hasVanishedKeys: true }),
+    ...(step === "vanished" && { hasVanishedKeys: true }),
+    ...(step === "damaged" && { hasDamagedValues: true }),
   };
 }
 

@@ -38,7 +38,11 @@ import {
   type DrillResult,
   type LogDrillResult,
 } from "../decisions/backup/drill.ts";
-import { recoverFromArchive, type ArchiveReplayResult } from "./replay.ts";
+import {
+  recoverFromArchive,
+  type ArchiveReplayOptions,
+  type ArchiveReplayResult,
+} from "./replay.ts";
 
 /** Half the batch size of a real recovery, because the live etcd needs memory too. */
 const drillReplayBatchBytes = 64 * 2 ** 20;
@@ -130,18 +134,11 @@ async function drillArchivedLog(
     if (later.end.index < index) live = undefined;
     else journal = later.journal;
   }
-  const timeoutSeconds = scaleTimeoutSeconds(logDrillTimeoutSeconds, dbBytes, 6);
   const replay: LogReplay = (prunes) => {
-    const deadline = performance.now() + timeoutSeconds * 1000;
     const workDir = { folder, etcdFolder: paths.etcdFolder, log: logLine, prunes };
     return recoverFromArchive(bucket, { ...backup, journal }, end, workDir, {
       upTo: live?.index ?? end.index,
-      portionBytes: drillReplayBatchBytes,
-      each: (entry) => {
-        if (performance.now() > deadline)
-          throw new Error(`it takes more than ${Math.floor(timeoutSeconds / 60)} minutes to apply`);
-        return entry;
-      },
+      ...limitDrillReplay(dbBytes),
     });
   };
   const result = await restoreAndCompare(drill, replay, folder, live);
@@ -151,6 +148,20 @@ async function drillArchivedLog(
   return result.kind === "restored"
     ? { ...result, provesBackup: result.isCompared && isTrusted }
     : result;
+}
+
+/** The limits of memory and time for a replay that begins now, beside the live etcd. */
+export function limitDrillReplay(dbBytes: number): ArchiveReplayOptions {
+  const timeoutSeconds = scaleTimeoutSeconds(logDrillTimeoutSeconds, dbBytes, 6);
+  const deadline = performance.now() + timeoutSeconds * 1000;
+  return {
+    portionBytes: drillReplayBatchBytes,
+    each: (entry) => {
+      if (performance.now() > deadline)
+        throw new Error(`it takes more than ${Math.floor(timeoutSeconds / 60)} minutes to apply`);
+      return entry;
+    },
+  };
 }
 
 /** The live keys at a revision, and an entry by which the log has reached that revision. */

@@ -6,6 +6,8 @@ import { dirname, join } from "node:path";
 import { scaleTimeoutSeconds } from "../../../components/contract/limits/dataTimeout.ts";
 import type { MemberConfig } from "../../../components/contract/stored/memberConfig.ts";
 import { NonRetryableError } from "../../../components/contract/util/retry.ts";
+import { raiseLossNotice } from "../adapters/aws/lossNoticeStore.ts";
+import type { ObjectStore } from "../adapters/aws/objectStore.ts";
 import type { EtcdEndpoint } from "../adapters/etcd/client.ts";
 import {
   inspectRestoredData,
@@ -13,6 +15,7 @@ import {
   type RestoredKeysReader,
 } from "../adapters/etcd/restoredEtcd.ts";
 import { getQuotaBytes } from "../adapters/machine/etcdEnvironment.ts";
+import { recordEvent } from "../adapters/machine/eventSpool.ts";
 import { readMachineMemoryMiB } from "../adapters/machine/memory.ts";
 import { readFileSize } from "../adapters/os/files.ts";
 import { describeError, logLine } from "../adapters/os/log.ts";
@@ -25,10 +28,12 @@ import { requestKeyComparison } from "../consistency/comparisonRequests.ts";
 import type { CollectedVotes } from "../consistency/liveHash.ts";
 import { checkDrillMemory } from "../decisions/backup/drill.ts";
 import { findUnanimousHash, judgeSnapshot } from "../decisions/backup/snapshotVotes.ts";
+import { describeVanishedKeys } from "../decisions/recovery/lossNotices.ts";
 import { restoreForDrill } from "./drill.ts";
 
 /** A snapshot that is about to become a backup, and the member that took it. */
 export interface TakenSnapshot {
+  readonly bucket: ObjectStore;
   readonly etcd: EtcdEndpoint;
   readonly config: MemberConfig;
   readonly backup: BackupInfo;
@@ -64,7 +69,8 @@ export async function compareSnapshotWithMembers(
     logNotCompared(describeError(error));
     return findUnanimousHash(others);
   }
-  const { dissenters, isRefused, confirmed } = judgeSnapshot(voters, restored, others);
+  const { dissenters, isRefused, confirmed, vanishedBy } = judgeSnapshot(voters, restored, others);
+  if (vanishedBy !== undefined) await reportVanishedKeys(snapshot, vanishedBy);
   if (dissenters.length === 0) {
     if (confirmed === undefined) logNotCompared("their hashes are from another compaction");
     return confirmed;
@@ -74,6 +80,18 @@ export async function compareSnapshotWithMembers(
   logLine(`${difference}; a majority has the backup's, and the members now compare their keys`);
   await requestKeyComparison(etcd);
   return confirmed;
+}
+
+async function reportVanishedKeys(
+  { bucket, backup: { member, rank, takenAt } }: TakenSnapshot,
+  compactRevision: number,
+): Promise<void> {
+  const notice = describeVanishedKeys(compactRevision, false);
+  // A notice that is newer than this backup would make the next one due at once.
+  const id = { member, at: takenAt, generation: rank.generation, hasVanishedKeys: true };
+  if (await raiseLossNotice(bucket, id, notice)) {
+    recordEvent("alarm", `${notice.what}. Missing: ${notice.missing}`);
+  }
 }
 
 function logNotCompared(reason: string): void {

@@ -111,7 +111,8 @@ async function snapshotAndUpload(machine: Machine, reason: string): Promise<Back
       });
       const backup = describeSnapshotAsBackup(machine.member, marker, facts, sha256, takenAt);
       const doubt = await checkSnapshotPages(etcd, file);
-      const keys = await compareSnapshotWithMembers({ etcd, config, backup, file }, votes);
+      const snapshot = { bucket: machine.bucket, etcd, config, backup, file };
+      const keys = await compareSnapshotWithMembers(snapshot, votes);
       const metadata = {
         reason,
         "etcd-version": status.version,

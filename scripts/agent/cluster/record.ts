@@ -34,6 +34,9 @@ export const storedSourceSchema = z.strictObject({
   rank: logPositionSchema,
 });
 
+/** The metadata of a source that names the member from whose own data it was made, if any. */
+export const sourceHolderField = "copy-of";
+
 export type StoredGenerationSource = z.infer<typeof storedSourceSchema>;
 
 /**

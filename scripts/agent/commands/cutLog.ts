@@ -49,7 +49,8 @@ export async function cutLogAtBadEntry(uploads: boolean): Promise<AgentResponse<
     const backups = candidates.flatMap(({ source }) => ("backup" in source ? source.backup : []));
     const reached = { ...rank, revision: Number(snapshot.revision) };
     const mismatch = await checkSurvivorAgainstArchive(bucket, backups, reached, folder);
-    const source = await uploadAndVerifySource(context, { ...snapshot, mismatch }, rank, folder);
+    const own = { ...snapshot, mismatch, isOwnData: true };
+    const source = await uploadAndVerifySource(context, own, rank, folder);
     return { badEntry, ...(await savePreparedSource(source)) };
   });
 }

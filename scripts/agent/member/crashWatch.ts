@@ -1,10 +1,6 @@
 /** Turns the exits of etcd that nobody has asked for into events. */
 
-import {
-  keepLossNotice,
-  listKeptLossNotices,
-  putLossNotice,
-} from "../adapters/aws/lossNoticeStore.ts";
+import { raiseLossNotice } from "../adapters/aws/lossNoticeStore.ts";
 import {
   listCrashedRuns,
   readCrashHistory,
@@ -56,10 +52,7 @@ async function recordNewCrashes(machine: Machine): Promise<void> {
 
 /** Leaves a notice, from which upkeep raises the alarm. */
 async function noteVanishedKeys(machine: Machine, revision: number): Promise<void> {
-  const notice = describeVanishedKeys(revision);
-  if ((await listKeptLossNotices()).some((kept) => kept.notice.missing === notice.missing)) return;
   const generation = (await readVolumeMarker())?.generation ?? 1;
   const id = { member: machine.member, at: Date.now(), generation, hasVanishedKeys: true };
-  await keepLossNotice(id, notice);
-  await putLossNotice(machine.bucket, id, notice);
+  await raiseLossNotice(machine.bucket, id, describeVanishedKeys(revision));
 }

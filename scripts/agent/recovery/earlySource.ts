@@ -47,7 +47,8 @@ export async function prepareEarlySource(machine: Machine, folder: string): Prom
     ),
   );
   const rank = { generation, term: Number(snapshot.term), index: Number(snapshot.index) };
-  const source = await uploadAndVerifySource({ machine }, snapshot, rank, folder);
+  const own = { ...snapshot, isOwnData: true };
+  const source = await uploadAndVerifySource({ machine }, own, rank, folder);
   const etcdRevision = Number(snapshot.revision);
   await saveEarlySource({ ...source, clusterUid, volumeId, etcdRevision, uploadedAt: Date.now() });
 }

@@ -207,5 +207,5 @@ async function makeSourceFromOwnData(
     { ...reached, revision: Number(recovered.revision) },
     folder,
   );
-  return uploadAndVerifySource(context, { ...recovered, mismatch }, rank, folder);
+  return uploadAndVerifySource(context, { ...recovered, mismatch, isOwnData: true }, rank, folder);
 }

@@ -23,6 +23,7 @@ import { checkDownloadedFile, fetchBackup, fetchVerifiedSnapshot } from "../back
 import type { LogPosition } from "../cluster/logPosition.ts";
 import { buildPeerUrl } from "../cluster/memberList.ts";
 import {
+  sourceHolderField,
   storedSourceSchema,
   type ClusterRecord,
   type StoredGenerationSource,
@@ -149,13 +150,19 @@ async function makeSourceFromArchive(
   return uploadAndVerifySource(context, { ...recovered, mismatch, metadata }, end, folder);
 }
 
+interface SourceFile extends SnapshotFile {
+  readonly metadata?: AccessMetadata;
+  /** Set for this member's own data, whose values it checks once the next generation serves. */
+  readonly isOwnData?: boolean;
+}
+
 /**
  * Uploads a snapshot whose pages were checked, and reads it back. Beside that it test-restores the
  * file: with the same hash, that proves the bucket's copy too.
  */
 export async function uploadAndVerifySource(
   context: SourceContext,
-  { file, sha256, mismatch, metadata }: SnapshotFile & { readonly metadata?: AccessMetadata },
+  { file, sha256, mismatch, metadata, isOwnData }: SourceFile,
   rank: LogPosition,
   folder: string,
 ): Promise<VerifiedSource> {
@@ -172,7 +179,10 @@ export async function uploadAndVerifySource(
   const ended = Promise.allSettled([tried]);
   let key: string;
   try {
-    key = await uploadSource(context, file, sha256, metadata ?? (await buildAccessMetadata(file)));
+    key = await uploadSource(context, file, sha256, {
+      ...(metadata ?? (await buildAccessMetadata(file))),
+      ...(isOwnData === true && { [sourceHolderField]: context.machine.member }),
+    });
   } finally {
     // Wait after a failed upload too, because the caller then removes the folder.
     await runRecoveryStep("finishing the test restore", () => ended);

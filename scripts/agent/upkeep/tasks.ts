@@ -43,6 +43,7 @@ import {
 import { readUpkeepState, writeUpkeepState, type UpkeepState } from "./upkeepState.ts";
 import { trackBackupCopy, type BackupCopyState } from "./backupCopy.ts";
 import { deleteExpiredFolders } from "./setAsideExpiry.ts";
+import { checkSourceIfDue, findDueSourceCheck } from "./sourceCheck.ts";
 import { trackDataLoss } from "./dataLoss.ts";
 import { computeMetricValues, publishMetrics } from "./metrics.ts";
 import { observeForUpkeep, type UpkeepObservation, readTlsIfInstalled } from "./observe.ts";
@@ -115,6 +116,7 @@ class UpkeepRun {
       accessIsDue === true ||
       planBackup(view, this.#state) !== undefined ||
       planDefragmentation(view, this.#state).kind !== "idle" ||
+      (await findDueSourceCheck(view)) !== undefined ||
       shouldRunDrill(view, this.#state) ||
       planArchiveExpiry(view, this.#state) !== undefined;
     // While a task is due, keep the earlier problems: only the upkeep run can resolve them.
@@ -138,6 +140,7 @@ class UpkeepRun {
         // Observe again, because leadership may have moved during a long backup.
         await this.#part("defragmentation", async () => this.#defragmentInTurn());
       }
+      await this.#part("source", () => checkSourceIfDue(view));
       await this.#part("drill", () => this.#drill(view));
       await this.#part("thinning", async () => {
         // The task `backup` reports a bucket that does not answer.

@@ -18,7 +18,7 @@ import { listBucketObjects, readJsonObject } from "../aws/backups.ts";
 export interface PossibleDataLoss {
   /** In epoch milliseconds. */
   readonly at: number;
-  readonly cause: "recovery" | "divergence" | "vanishedKeys";
+  readonly cause: "recovery" | "divergence" | "vanishedKeys" | "damagedValues";
   /** The member that proposed the recovery, or that diverged. */
   readonly member: string;
   /** The generation that the recovery began, or in which the member diverged. */
@@ -66,15 +66,20 @@ export async function readPossibleDataLoss(
   return Promise.all(newest.map(async (id) => readLossNotice(client, Bucket, id)));
 }
 
+function findLossCause(id: LossNoticeId): PossibleDataLoss["cause"] {
+  if (id.source !== undefined) return "recovery";
+  if (id.hasVanishedKeys === true) return "vanishedKeys";
+  return id.hasDamagedValues === true ? "damagedValues" : "divergence";
+}
+
 /** A notice that cannot be read is still reported, with what its key says. */
 async function readLossNotice(
   client: S3Client,
   bucket: string,
   id: LossNoticeId,
 ): Promise<PossibleDataLoss> {
-  const { at, member, generation, source } = id;
-  const ownCause = id.hasVanishedKeys === true ? "vanishedKeys" : "divergence";
-  const cause = source === undefined ? ownCause : "recovery";
+  const { at, member, generation } = id;
+  const cause = findLossCause(id);
   const key = buildLossNoticeKey(id);
   const notice =
     (await readJsonObject(client, bucket, key, lossNoticeSchema).catch(errorMessage)) ??
@@ -84,6 +89,7 @@ async function readLossNotice(
     divergence: `the data of ${member} differed from the majority's`,
     recovery: `the cluster recovered as generation ${generation}`,
     vanishedKeys: "a compaction of etcd deleted live keys",
+    damagedValues: `generation ${generation} began with damaged values`,
   }[cause];
   return { at, cause, member, generation, what, copy: null, missing: `not known: ${notice}` };
 }

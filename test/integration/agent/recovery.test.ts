@@ -189,6 +189,7 @@ describe("from a roll call to the next generation", { timeout: scaleDeadline(600
       term: Number(log.term),
       index: Number(log.index),
     });
+    assert.equal(s3.objectMetadata.get(source.key)?.["copy-of"], "m3");
     const bytes = s3.objects.get(source.key);
     assert.ok(bytes);
     assert.equal(createHash("sha256").update(bytes).digest("hex"), source.sha256);

@@ -9,6 +9,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, describe, it, type TestContext } from "node:test";
 import { recoverFromArchive } from "../../../scripts/agent/archive/replay.ts";
+import { readPossibleDataLoss } from "../../../scripts/cli/status/dataLoss.ts";
 import { setUpArchiveCluster } from "../../support/agent/archiveCluster.ts";
 import { queryStatusWithRetry } from "../../support/agent/archiveSupport.ts";
 import { BootedAgent } from "../../support/agent/bootedAgent.ts";
@@ -151,6 +152,27 @@ describe("the agent", () => {
     await eventually(() => assert.rejects(etcdctl("get", "x", "--rev=1"), /been compacted/), 120);
     assert.equal(await etcdctl(...getAll, "--rev=2"), "/a\n1");
     assert.equal(await etcdctl(...getAll), allKeys);
+  });
+
+  it("stores a backup that lacks keys, and leaves one notice", async (context) => {
+    const cluster = new UpkeepCluster(3, 2 ** 22);
+    context.after(() => cluster.stop());
+    await cluster.start();
+    const { cloud } = cluster;
+    const backUp = async (): Promise<string[]> => {
+      assert.equal((await cluster.agent("m1", "backup", "--reason", "asked")).exitCode, 0);
+      const record = { generation: 1, source: { kind: "new" } };
+      const notices = await readPossibleDataLoss(cloud.client, "test-bucket", record);
+      return notices.map(({ cause, missing }) => `${cause}: ${missing}`);
+    };
+    await cluster.etcdctl("m1", "put", "/a", "1");
+    await cluster.transact("m1", replaceAll);
+    assert.deepEqual(await backUp(), []);
+    await cluster.etcdctl("m1", "compact", "3", "--physical");
+    const notice =
+      "vanishedKeys: keys that revision 3 or an earlier one wrote; `etcd-cluster runbook keys-have-vanished` brings them back";
+    assert.deepEqual([await backUp(), await backUp()], [[notice], [notice]]);
+    assert.equal(cloud.backups().length, 3);
   });
 
   it("moves a quiet cluster on, so that a client's compaction keeps every key", async (context) => {

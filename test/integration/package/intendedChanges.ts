@@ -42,6 +42,13 @@ interface Intended {
 const changesByLastRelease: Readonly<Record<string, readonly Intended[]>> = {
   ad63fc8: [
     {
+      op: "update",
+      type: "aws:cloudwatch/metricAlarm:MetricAlarm",
+      names: /-possible-data-loss$/,
+      only: ["alarmDescription"],
+      reason: "its text names one more cause",
+    },
+    {
       op: "replace",
       type: "command:remote:Command",
       names: /^etcd-resize$/,

@@ -57,6 +57,7 @@ const keptNoticeSchema = z.object({
     generation: z.int(),
     source: z.string().optional(),
     hasVanishedKeys: z.boolean().optional(),
+    hasDamagedValues: z.boolean().optional(),
   }),
   notice: lossNoticeSchema,
 });
@@ -75,4 +76,20 @@ export async function keepLossNotice(id: LossNoticeId, notice: LossNotice): Prom
   await writeFileDurably(paths.lossNotices, JSON.stringify(kept)).catch((error: unknown) => {
     logLine(`cannot keep the notice that ${notice.what}: ${describeError(error)}`);
   });
+}
+
+/**
+ * Keeps and stores a notice, from which upkeep raises the alarm. Returns false if this machine has
+ * reported the same loss in the last week. Never throws.
+ */
+export async function raiseLossNotice(
+  store: ObjectStore,
+  id: LossNoticeId,
+  notice: LossNotice,
+): Promise<boolean> {
+  const kept = await listKeptLossNotices();
+  if (kept.some((each) => each.notice.missing === notice.missing)) return false;
+  await keepLossNotice(id, notice);
+  await putLossNotice(store, id, notice);
+  return true;
 }

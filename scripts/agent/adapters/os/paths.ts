@@ -202,6 +202,8 @@ export const paths = {
   unprovenBackups: `${agentRootFolder}${dataVolumeMountPoint}/upkeep/unproven.json`,
   /** When this member's drills last proved a backup, and last failed. */
   drillTimes: `${agentRootFolder}${dataVolumeMountPoint}/upkeep/drills.json`,
+  /** How far this member is with the check of its generation's source. */
+  sourceCheck: `${agentRootFolder}${dataVolumeMountPoint}/upkeep/source-check.json`,
   /** Exists while the data is not known to enforce access control, and contains the reason. */
   unenforced: `${agentRootFolder}${dataVolumeMountPoint}/upkeep/unenforced.json`,
   /** Names the machine that uses the volume, until that machine leaves in good order. */

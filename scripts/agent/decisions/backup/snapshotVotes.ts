@@ -16,6 +16,8 @@ export interface SnapshotVerdict {
   readonly isRefused: boolean;
   /** The hash of a member that has the snapshot's keys. */
   readonly confirmed: KeyCountAndHash | undefined;
+  /** Set if live keys are missing from the members' files: the revision of the last compaction. */
+  readonly vanishedBy?: number | undefined;
 }
 
 /**
@@ -36,10 +38,12 @@ export function judgeSnapshot(
   // indexes still count that key, and no member is right that the snapshot could lose against.
   const agreeing = compared.filter(({ keys, restored: own }) => own?.hash === keys.hash);
   const dissenters = compared.filter((vote) => !agreeing.includes(vote));
+  const vanished = agreeing.find(({ keys, restored: own = keys }) => own.keys < keys.keys);
   return {
     dissenters: dissenters.map(({ name }) => name),
     isRefused: dissenters.length > 0 && 1 + agreeing.length < quorumSize(voters),
     confirmed: agreeing[0]?.keys,
+    vanishedBy: vanished && Number(vanished.keys.compactRevision),
   };
 }
 

@@ -72,10 +72,36 @@ export function describeDivergenceLoss(member: string, volumeId: string): LossNo
   };
 }
 
-export function describeVanishedKeys(revision: number): LossNotice {
+/** @param isExact unset if only the last compaction is known, which may not be the one at fault */
+export function describeVanishedKeys(revision: number, isExact = true): LossNotice {
+  const writer = `revision ${revision}${isExact ? "" : " or an earlier one"}`;
   return {
     what: "a compaction of etcd deleted live keys",
     copy: "the backups and the log archive",
-    missing: `keys that revision ${revision} wrote; \`etcd-cluster runbook keys-have-vanished\` brings them back`,
+    missing: `keys that ${writer} wrote; \`etcd-cluster runbook keys-have-vanished\` brings them back`,
+  };
+}
+
+/** How a generation's source differs from a replay of the generation before it. */
+export interface SourceDamage {
+  /** The key of the backup that the replay began with. */
+  readonly backup: string;
+  /** The last revision that was compared. */
+  readonly upTo: number;
+  /** How many stored changes of keys differ. */
+  readonly count: number;
+}
+
+/** `member` is the one whose data became the source of `generation`. */
+export function describeDamagedValues(
+  member: string,
+  generation: number,
+  { backup, upTo, count }: SourceDamage,
+): LossNotice {
+  const values = count === 1 ? "1 damaged value" : `${count} damaged values`;
+  return {
+    what: `generation ${generation} began with ${values} from the copy on ${member}`,
+    copy: backup,
+    missing: `the right values, which the bucket has before revision ${upTo + 1}; \`etcd-cluster runbook values-are-damaged\` brings them back`,
   };
 }
