@@ -18,7 +18,7 @@ import {
   isRevisionCompacted,
   inspectMigrationSource,
 } from "../migration/inspect.ts";
-import { findEtcdDatabase } from "../migration/snapshotFile.ts";
+import { describeTakenFile, findEtcdDatabase } from "../migration/snapshotFile.ts";
 import {
   migrateKeys,
   verifyMigration,
@@ -230,6 +230,8 @@ async function migrateFromFile(run: MigrateContext): Promise<MigrationVerificati
   const database = await progressReporter.during(`reading ${options.there}`, async () =>
     findEtcdDatabase(options.there, scratch),
   );
+  const taken = describeTakenFile(options.there, database);
+  if (taken !== undefined) report.say(taken);
   if (!database.hasHash) {
     report.say(
       `${options.there} has no hash, as a member's own database has none: its structure is checked, but a damaged value would go unnoticed. It lacks writes that the member had not applied and saved.`,

@@ -1,7 +1,7 @@
 /** Runs `migrate` with real etcds, a fake `pulumi`, and a fake `ssh` that forwards ports. */
 
 import assert from "node:assert/strict";
-import { chmodSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { chmodSync, cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { delimiter, join } from "node:path";
 import { after, before, describe, it } from "node:test";
@@ -297,5 +297,13 @@ describe("migrate", () => {
       stderr,
       /^\S+db has no hash, .*\n.*1 problem:\n {2}- the new etcd has 7 keys already.*: keep them\. Otherwise use an empty cluster$/,
     );
+  });
+
+  it("names the file that it takes from a folder, and those that it leaves", async () => {
+    const folder = mkdtempSync(join(other.data, "backups-"));
+    cpSync(join(other.data, "member/snap/db"), join(folder, "Full"));
+    writeFileSync(join(folder, "Incr"), "[{}]");
+    const [line] = (await moving("in", folder)).stderr.split("\n");
+    assert.equal(line, `taking ${folder}/Full, and leaving 1 other file ("Incr")`);
   });
 });

@@ -218,6 +218,14 @@ describe("a database is found by its content", () => {
     return `echo {} > notes; python3 -c 'import zipfile; z = zipfile.ZipFile("it", "w"); ${writes.join("; ")}; z.close()'`;
   }
 
+  /** As `zipAs`, but sets the last file's flag for encryption, in both of its headers. */
+  function zipEncrypted(filesByName: Record<string, string>): string {
+    const flags = 'b[b.rfind(b"PK\\3\\4") + 6] |= 1; b[b.rfind(b"PK\\1\\2") + 8] |= 1';
+    return `${zipAs(filesByName)}; python3 -c 'b = bytearray(open("it", "rb").read()); ${flags}; open("it", "wb").write(b)'`;
+  }
+
+  const opensslEncrypt = "openssl enc -aes-256-cbc -pbkdf2 -pass pass:test -in snapshot";
+
   const packed = [
     ["gzip", "gzip < snapshot > it", true],
     ["zstd", "zstd < snapshot > it", true],
@@ -255,6 +263,28 @@ describe("a database is found by its content", () => {
     });
   }
 
+  const openShift = "mkdir b; mv snapshot b/s.db; echo {} > pod; tar -czf b/static.tar.gz pod";
+  const gardener = "mkdir it; mv snapshot it/Full; echo '[{}]' > it/Incr";
+  const named = [
+    ["gzip < snapshot > it", "", []],
+    [`${openShift}; mv b it`, "/s.db", ["static.tar.gz"]],
+    [`${openShift}; tar -czf it b`, "/b/s.db", ["b/static.tar.gz"]],
+    [gardener, "/Full", ["Incr"]],
+    [`${gardener}; gzip it/*`, "/Full.gz", ["Incr.gz"]],
+    [
+      "mkdir it; tar -cf it/a.tar data; ln -s ../snapshot it/link",
+      "/a.tar/data/member/snap/db",
+      ["a.tar/data/member/snap/1.snap", "link"],
+    ],
+  ] as const;
+  for (const [script, name, leftFiles] of named) {
+    it(`and named, with what is left, after ${script}`, async () => {
+      const typed = await made(script);
+      const found = await findEtcdDatabase(typed, scratch());
+      assert.deepEqual([found.name, found.leftFiles], [typed + name, leftFiles]);
+    });
+  }
+
   it("or refused at its first bytes, or at the limit", async () => {
     const zeros = await made("head -c 20000000 /dev/zero | gzip -1 > it");
     const folder = scratch();
@@ -281,11 +311,60 @@ describe("a database is found by its content", () => {
       "cp snapshot it; printf x | dd of=it bs=1 seek=9000 conv=notrunc",
       /it is damaged: it does not match the hash/,
     ],
-    ["mkdir it; gzip < snapshot | tee it/a > it/b", /it holds 2 archives \("a", "b"\): name one/],
+    [
+      "mkdir it; gzip < snapshot | tee it/a > it/b",
+      /it holds 2 possible snapshots \("a", "b"\): name one/,
+    ],
+    [
+      `${zipAs({ db: "snapshot" })}; mv it z; mkdir it; cp z it/new1.zip; cp z it/new2.zip; cp snapshot it/old`,
+      /it holds 3 possible snapshots \("new1.zip", "new2.zip", "old"\): name one of them$/,
+    ],
+    [
+      "mkdir -p it/a/b; tar -czf it/a/b/new.tgz data; cp snapshot it/old",
+      /it holds 2 possible snapshots \("a\/b\/new.tgz", "old"\): name one/,
+    ],
+    [
+      "gzip < snapshot > new.gz; tar -czf it new.gz snapshot",
+      /it holds 2 possible snapshots \("new.gz", "snapshot"\): unpack it, and name one/,
+    ],
+    [
+      "mkdir it; tar -cf it/both.tar data snapshot",
+      /it\/both.tar holds 2 possible snapshots \("data\/member\/snap\/db", "snapshot"\): unpack it/,
+    ],
+    ...[
+      "gzip < snapshot > data/member/snap/new",
+      "cp snapshot data/member/snap/new",
+      "gzip < snapshot | head -c 100 > data/member/snap/new",
+      `${opensslEncrypt} -out data/member/snap/new`,
+      `${opensslEncrypt} | gzip > data/member/snap/new`,
+      "printf '7z\\274\\257\\047\\034' > data/member/snap/new",
+    ].map(
+      (script) =>
+        [
+          `${script}; mv data it`,
+          /it holds 2 possible snapshots \("member\/snap\/db", "member\/snap\/new"\): name one/,
+        ] as const,
+    ),
+    [`${opensslEncrypt} -out it`, /it is encrypted with openssl: decrypt it first$/],
+    [`${opensslEncrypt} -base64 | gzip > it`, /it is encrypted with openssl: decrypt it first$/],
+    [`mkdir it; ${opensslEncrypt} -out it/a`, /it\/a is encrypted with openssl: decrypt it first$/],
+    ["echo age-encryption.org/v1 > it", /it is encrypted with age: decrypt it first$/],
+    ["echo '-----BEGIN AGE ENCRYPTED FILE-----' > it", /it is encrypted with age: decrypt/],
+    ["echo '-----BEGIN PGP MESSAGE-----' > it", /it is encrypted with gpg: decrypt it first$/],
+    // The first bytes of gpg's output for a passphrase, an RSA key and an elliptic-curve key.
+    ["printf '\\214\\015\\004\\011' > it", /it is encrypted with gpg: decrypt it first$/],
+    ["printf '\\205\\001\\214\\003' > it", /it is encrypted with gpg: decrypt it first$/],
+    ["printf '\\204\\136\\003' > it", /it is encrypted with gpg: decrypt it first$/],
+    ["printf '\\004\\042\\115\\030' > it", /it is packed with lz4: unpack it first$/],
+    [zipEncrypted({ new: "snapshot" }), /it has encrypted files: unpack it first$/],
+    [
+      zipEncrypted({ "/old": "snapshot", new: "snapshot" }),
+      /it has encrypted files: unpack it first$/,
+    ],
     ["mkdir it", /it holds no database of etcd/],
     [
       "tar -cf it data snapshot",
-      /it holds 2 databases \("data\/member\/snap\/db", "snapshot"\): unpack it, and name one/,
+      /it holds 2 possible snapshots \("data\/member\/snap\/db", "snapshot"\): unpack it, and name one/,
     ],
     [
       zipAs({ "/notes": "notes" }),
