@@ -6,6 +6,7 @@
 import { createHash } from "node:crypto";
 
 import {
+  appendCommittedAfter,
   appendReading,
   parseChunkEntries,
   targetChunkBytes,
@@ -60,8 +61,10 @@ export class LogChunkPacker {
     const endsPack = held !== undefined && (held.term !== term || held.last + 1n !== first);
     if (isLarge || endsPack) await this.#flush();
     if (isLarge) return this.#upload.then(async () => this.#put(chunk));
-    for (const { message, reading } of parseChunkEntries(chunk)) {
+    for (const { index, message, reading, committedAfter } of parseChunkEntries(chunk)) {
       this.#frames.add(walRecordTypes.entry, message);
+      if (index === first && committedAfter !== undefined)
+        appendCommittedAfter(this.#frames, committedAfter);
       if (reading !== undefined) appendReading(this.#frames, reading);
     }
     this.#held = { term, first: this.#held?.first ?? first, last, committedAt };

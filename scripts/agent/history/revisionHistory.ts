@@ -79,12 +79,15 @@ export function createRequestParser(
 ): (entry: RawRaftEntry) => LoggedRequest & Pick<RaftEntryRequest, "compacts"> {
   const times = listEntryTimes(window);
   let place = 0;
+  // A backfilled object, or a pack of release 0.6.0 or earlier, does not say when its entries began.
+  // The time of the object before it is no bound, because the upload may have been behind.
+  let committedAfter = window.backup.takenAt;
   return (entry) => {
     const index = Number(entry.index);
     while ((times[place]?.index ?? Infinity) < index) place += 1;
     const at = times[place]?.at;
     if (at === undefined) throw new Error(`entry ${index} is beyond the listed log`);
-    const { committedAfter = at } = entry;
+    committedAfter = entry.committedAfter ?? committedAfter;
     const earliestAt = at - committedAfter > maxUnstatedRangeMs ? committedAfter : undefined;
     // The fields are named one by one, because a spread takes longer than parsing the request.
     const { user, authRevision, isTransaction, effects, compacts } = parseEntryRequest(entry);

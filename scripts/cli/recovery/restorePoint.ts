@@ -83,8 +83,10 @@ export function describeRestorePoint(
   beyondBucket: readonly string[] = [],
 ): string {
   const { copy, upTo, revision, generation, lost, boundary } = restorePoint;
+  const { earliestAt, latestAt } = boundary?.firstUndone ?? {};
+  const when = (earliestAt ?? latestAt) === undefined ? "at" : "no later than";
   const since =
-    lost.since === undefined ? "" : `, the first at ${new Date(lost.since).toISOString()}`;
+    lost.since === undefined ? "" : `, the first ${when} ${new Date(lost.since).toISOString()}`;
   const last = generation + lost.generations;
   const atLeast =
     lost.isMore || restorePoint.mismatch !== undefined || beyondBucket.length > 0

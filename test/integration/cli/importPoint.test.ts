@@ -18,6 +18,14 @@ import { bucketKeys } from "../../../components/contract/names/storage.ts";
 import { readStoredAuthState } from "../../../scripts/agent/adapters/datadir/authBuckets.ts";
 import { readDatabase } from "../../../scripts/agent/adapters/datadir/database.ts";
 import { readRevisionsAfter } from "../../../scripts/agent/adapters/datadir/revisions.ts";
+import { parseChunkEntries } from "../../../scripts/agent/adapters/datadir/wal/entries.ts";
+import { WalFrameBuffer } from "../../../scripts/agent/adapters/datadir/wal/frame.ts";
+import { walRecordTypes } from "../../../scripts/agent/adapters/datadir/wal/protobuf.ts";
+import {
+  addHashAndCommitTime,
+  LogChunkPacker,
+  type StampedLogChunk,
+} from "../../../scripts/agent/archive/pack.ts";
 import { buildArchiveKey, parseArchiveKey } from "../../../scripts/agent/cluster/archiveKey.ts";
 import { parseBackupKey } from "../../../scripts/agent/cluster/backupKey.ts";
 import {
@@ -280,6 +288,64 @@ test("the one-minute objects serve when the one-second objects have expired", as
     theirs.objects.set(key, history.get(object.key) ?? assert.fail());
   }
   assert.deepEqual((await restore({ at: second.at })).keys, second.keys);
+});
+
+/**
+ * Leaves of the other cluster one backup, and its later log in one object whose time is a minute
+ * late. Returns that time.
+ */
+async function packTheirLog(change = (chunk: StampedLogChunk) => chunk): Promise<number> {
+  const packedAt = afterDeletion.at + 60_000;
+  deleteTheirs((key) => key !== bucketKeys.record && key !== secondBackup.key);
+  const record = theirs.objects.get(bucketKeys.record) ?? assert.fail();
+  const first = { ...(JSON.parse(record.toString()) as object), generation: 1 };
+  theirs.objects.set(bucketKeys.record, Buffer.from(JSON.stringify(first)));
+  const packer = new LogChunkPacker((pack) => {
+    const { term, first, last, bytes, sha256 } = change(pack);
+    const rank = { generation: 1, term: Number(term), index: Number(last) };
+    const fields = { rank, first: Number(first), sha256, committedAt: packedAt, isRecent: false };
+    theirs.objects.set(buildArchiveKey({ member: "m1", ...fields }), bytes);
+    return Promise.resolve();
+  });
+  for (const { key, rank, first, committedAt, isRecent } of log) {
+    if (!isRecent || rank.generation > 1 || rank.index <= secondBackup.rank.index) continue;
+    const range = { term: BigInt(rank.term), first: BigInt(first), last: BigInt(rank.index) };
+    const bytes = history.get(key) ?? assert.fail();
+    await packer.add(addHashAndCommitTime({ ...range, bytes }, committedAt));
+  }
+  await packer.putIfDueWithin(Infinity);
+  return packedAt;
+}
+
+const formatRange = (...times: number[]): string =>
+  times.map((time) => new Date(time).toISOString()).join("..");
+
+function assertWarnsOfRange(plan: string, range: string): void {
+  assert.deepEqual(plan.split("\n").slice(2), [
+    `first change since: revision 3 at ${range} by operator: put /shop/b`,
+    `WARNING: --at lies inside the time of revision 3, ${range}. That change and later ones count as after --at, but may be older. --before-revision is exact`,
+  ]);
+}
+
+test("a change in a one-minute object has a range of time, and --at inside it warns", async () => {
+  const packedAt = await packTheirLog();
+  const { plan, point } = await findPoint({ at: beforeDeletion.at });
+  const { earliestAt = NaN } = point.boundary?.firstUndone ?? {};
+  assert.ok(earliestAt < middle.at, plan);
+  assertWarnsOfRange(plan, formatRange(earliestAt, packedAt));
+  // The deletion's range starts with its own second, not with the object's first.
+  const deletion = (await findPoint(beforeDeletionRequest)).point.boundary?.firstUndone;
+  assert.ok((deletion?.earliestAt ?? NaN) > middle.at);
+});
+
+test("in a one-minute object of release 0.6.0, the range starts at the backup", async () => {
+  const packedAt = await packTheirLog((pack) => {
+    const frames = new WalFrameBuffer(0);
+    for (const { message } of parseChunkEntries(pack)) frames.add(walRecordTypes.entry, message);
+    return addHashAndCommitTime({ ...pack, bytes: frames.all.bytes }, pack.committedAt);
+  });
+  const { plan } = await findPoint({ at: beforeDeletion.at });
+  assertWarnsOfRange(plan, formatRange(secondBackup.takenAt, packedAt));
 });
 
 test("the agent refuses a cut without its listing, and never takes the backup alone", async () => {

@@ -60,6 +60,7 @@ test("a write during a pause of the upload has a range, and --at inside it warns
   assert.ok(revert.stdout.includes(warning), revert.stdout);
   const plan = describeRestorePoint(await cluster.findRestorePoint({ at }), String(at));
   assert.match(plan, new RegExp(`WARNING: --at lies inside the time of revision ${revision - 14}`));
+  assert.match(plan, /^lost: .* keys, the first no later than \S+Z$/m);
   const later = await cluster.run(["get", "--prefix", "/a/", "--at", iso(change.at)]);
   assert.deepEqual([later.stdout, later.stderr.includes("WARNING")], ["/a/key\ngood", false]);
 });

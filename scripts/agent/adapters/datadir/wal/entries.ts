@@ -35,7 +35,10 @@ export interface RawRaftEntry extends RaftEntry {
  */
 const readingFields = { min: 14, max: 15 } as const;
 
-/** The field of a chunk's first record that holds `committedAfter` for all its entries. */
+/**
+ * The field of a record that holds `committedAfter` for its entry and the later ones. A pack has it
+ * once for each of its chunks; agents up to release 0.6.0 use the first for all entries.
+ */
 const committedAfterField = 13;
 
 const encodeRecordField = (field: number, value: number): Buffer =>
@@ -49,6 +52,11 @@ export function appendReading(frames: WalFrameBuffer, { min, max }: RevisionRead
       encodeRecordField(readingFields.max, max),
     ]),
   );
+}
+
+/** Stores `committedAfter` with the entry that was added last. */
+export function appendCommittedAfter(frames: WalFrameBuffer, time: number): void {
+  frames.extendLast(encodeRecordField(committedAfterField, time));
 }
 
 function parseAddedFields(
@@ -156,8 +164,7 @@ export class LeaderWalReader {
         if (!goesOn || frames.length >= targetChunkBytes) break;
       }
       frames.add(walRecordTypes.entry, entry.message);
-      if (first === undefined && committedAfter > 0)
-        frames.extendLast(encodeRecordField(committedAfterField, committedAfter));
+      if (first === undefined && committedAfter > 0) appendCommittedAfter(frames, committedAfter);
       first ??= entry;
       this.#next = entry.index + 1n;
       this.#waiting = undefined;
@@ -251,7 +258,7 @@ export function* parseChunkEntries({
     }
     const hasMoreFields = record.data.byteOffset + record.data.length < body.byteOffset + length;
     const added = hasMoreFields ? parseAddedFields(body, index) : undefined;
-    committedAfter ??= added?.committedAfter;
+    committedAfter = added?.committedAfter ?? committedAfter;
     const { type, data } = entry;
     yield {
       type,
