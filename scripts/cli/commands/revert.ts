@@ -135,10 +135,12 @@ export async function runRevertCommand(options: GetOrRevertOptions): Promise<num
   if (options.confirm !== undefined) await notes.open();
   const resume = notes.formatCommand();
   setInterruptionReport({ known: "nothing was changed", next: `\`${resume}\`` });
-  const [access, past] = await Promise.all([
+  // Connect first: a replay takes minutes, and makes other commands on its member wait.
+  const access = await progressReporter.during("connecting", async () =>
     openClusterConnection(session, stack),
-    queryPastKeys(session, stack, { ...wanted, plan: "yes" }),
-  ]).catch(async (error: unknown) => {
+  );
+  const query = { ...wanted, plan: "yes" };
+  const past = await queryPastKeys(session, stack, query).catch(async (error: unknown) => {
     if (isAgentRefusal(error)) await notes.withdraw();
     throw error;
   });

@@ -20,7 +20,8 @@ function exitForClosedStdout(): never {
 }
 
 /**
- * Runs a command: its return value is the exit code, and an error is printed without a stack trace.
+ * Runs a command: its return value is the exit code. An error is printed without a stack trace, and
+ * ends the process.
  * @param onStdoutClosed handles a closed stdout; by default `exitForClosedStdout`
  */
 export async function runCliMain(
@@ -36,7 +37,15 @@ export async function runCliMain(
     // Escape the message: it may quote text that a compromised machine controls.
     process.stderr.write(`etcd-cluster: ${escapeControlCharacters(errorMessage(error))}\n`);
     process.exitCode = error instanceof UsageError ? 2 : 1;
+    // Calls that ran beside the failed one would go on, print their progress, and keep members busy.
+    await Promise.all([process.stdout, process.stderr].map(flushOutput));
+    process.exit();
   }
+}
+
+/** Waits until a stream has passed on what was written: `process.exit` would cut that off. */
+async function flushOutput(stream: NodeJS.WriteStream): Promise<void> {
+  if (stream.writableLength > 0) await new Promise((resolve) => stream.write("", resolve));
 }
 
 /** The command was called with invalid arguments; it exits with code 2. */

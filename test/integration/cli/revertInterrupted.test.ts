@@ -1,6 +1,8 @@
 /** Tests the real command `revert` when it is killed and typed again, with a real etcd. */
 
 import assert from "node:assert/strict";
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { after, beforeEach, test } from "node:test";
 import { bytes, prefixRange, startArchivedCluster } from "../../support/etcd/archivedCluster.ts";
 
@@ -182,4 +184,36 @@ test("the same words are refused after a compaction, as a restore makes one", as
   const { exitCode, stderr } = await revert("--prefix /f/ --at 1h", bad + hourMs);
   assert.match(stderr, /has not finished, and a compaction or a restore hides/);
   assert.deepEqual([exitCode, await countKeys("/f/")], [1, 200]);
+});
+
+test("a revert whose tunnel fails starts no replay", async (t) => {
+  const replaceText = (name: string, text: string, replacement: string): void => {
+    const path = join(cluster.etcd.folder, name);
+    const before = readFileSync(path, "utf8");
+    t.after(() => {
+      writeFileSync(path, before);
+    });
+    writeFileSync(path, before.replace(text, replacement));
+  };
+  replaceText("state.json", '"bastionHost":""', '"bastionHost":"127.0.0.1"');
+  replaceText("bin/ssh", '"true": sys.exit(0)', '"true": sys.exit(255 * ("bastion" in sys.argv))');
+  const { backupReads } = cluster;
+  const { exitCode, stderr } = await revert("--prefix /tunnel/ --before-revision 2");
+  assert.match(stderr, /no machine can be reached by SSH:\n {2}bastion: /);
+  assert.deepEqual([exitCode, cluster.backupReads], [1, backupReads]);
+});
+
+test("a failed command does not wait for its other work, only for its output", async () => {
+  const outputBytes = 4 * 2 ** 20;
+  const preload = `
+    setTimeout(() => process.exit(99), 60_000);
+    const write = process.stderr.write.bind(process.stderr);
+    process.stderr.write = (text, ...rest) => {
+      if (text.startsWith("etcd-cluster:")) process.stdout.write("x".repeat(${outputBytes}));
+      return write(text, ...rest);
+    };`;
+  const args = ["revert", "--prefix", "/failed/", "--before-revision", 10 ** 9];
+  const { exitCode, stdout, stderr } = await cluster.run(args, preload);
+  assert.match(stderr, /etcd-cluster: m1: .*the log in the bucket ends with revision/);
+  assert.deepEqual([exitCode, stdout.length], [1, outputBytes]);
 });
