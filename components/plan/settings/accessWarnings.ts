@@ -1,6 +1,10 @@
 /** Warns of access settings that are valid, but rarely do what their author meant. */
 
-import type { AccessControlConfig } from "../../contract/access/accessControl.ts";
+import {
+  KeyAccess,
+  type AccessControlConfig,
+  type KeyPermission,
+} from "../../contract/access/accessControl.ts";
 import { CompactionMode } from "./choices.ts";
 
 interface AccessRelatedSettings {
@@ -58,14 +62,68 @@ export function listHostKeyWarnings({
   ];
 }
 
+/** White space at either end, and anywhere what looks like nothing, or like an ordinary space. */
+const hiddenCharacterPattern = /^ | $|[^\S ]|[\p{Cc}\p{Default_Ignorable_Code_Point}]/gu;
+
+/** Quotes like JSON, and also escapes the characters that a terminal would not show. */
+function quotePrefix(prefix: string): string {
+  return JSON.stringify(prefix).replaceAll(hiddenCharacterPattern, (character) =>
+    character
+      .split("")
+      .map((unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, "0")}`)
+      .join(""),
+  );
+}
+
+function formatCodePoint(character: string): string {
+  return `U+${(character.codePointAt(0) ?? 0).toString(16).toUpperCase().padStart(4, "0")}`;
+}
+
+/** Explains the characters that were probably not meant as part of the keys. */
+function explainLiteralCharacters(prefix: string): string[] {
+  const hidden = [...new Set(prefix.match(hiddenCharacterPattern))].map(formatCodePoint);
+  return [
+    prefix.includes("*") &&
+      `* matches only an asterisk. The prefix ${quotePrefix(prefix.slice(0, prefix.indexOf("*")))} covers every key that begins with it`,
+    hidden.length > 0 &&
+      `it covers only keys that have the same white space or invisible characters (${hidden.join(", ")}). Remove them, unless the keys have them`,
+    /^(["']).*\1$/s.test(prefix) &&
+      "it covers only keys that begin with a quotation mark. Remove the marks, unless the keys have them",
+  ]
+    .filter((meaning) => meaning !== false)
+    .map((meaning) => `a prefix is literal, so ${meaning}`);
+}
+
+function listRights(permissions: readonly KeyPermission[]): KeyAccess[] {
+  return [KeyAccess.read, KeyAccess.write].filter((right) =>
+    permissions.some(({ access }) => access === right || access === KeyAccess.readwrite),
+  );
+}
+
+/** Explains a permission to which the user's wider ones, taken together, leave nothing to add. */
+function explainCoveredPermission(own: KeyPermission, all: readonly KeyPermission[]): string[] {
+  const wider = all.filter(({ prefix }) => prefix !== own.prefix && own.prefix.startsWith(prefix));
+  const rights = listRights(wider);
+  if (listRights([own]).some((right) => !rights.includes(right))) return [];
+  const sources = wider.map(({ prefix }) =>
+    prefix === "" ? '"" (all keys)' : quotePrefix(prefix),
+  );
+  return [
+    `it has no effect, because permissions only add up, and this user may already ${rights.join(" and ")} those keys, through ${sources.join(" and ")}. Remove it, or, to restrict those keys, list only prefixes that do not cover them`,
+  ];
+}
+
 function listAccessControlWarnings({ accessControl, compaction }: AccessRelatedSettings): string[] {
   const ofPrefixes = accessControl.users.flatMap(({ name, permissions }) =>
-    permissions
-      .filter(({ prefix }) => prefix.includes("*"))
-      .map(({ prefix }) => {
-        const start = JSON.stringify(prefix.slice(0, prefix.indexOf("*")));
-        return `accessControl.users[${JSON.stringify(name)}] has the prefix ${JSON.stringify(prefix)}: a prefix is literal, so * matches only an asterisk. The prefix ${start} covers every key that begins with it`;
-      }),
+    permissions.flatMap((each) =>
+      [
+        ...explainLiteralCharacters(each.prefix),
+        ...explainCoveredPermission(each, permissions),
+      ].map(
+        (meaning) =>
+          `accessControl.users[${JSON.stringify(name)}] has the prefix ${quotePrefix(each.prefix)}: ${meaning}`,
+      ),
+    ),
   );
   if (!accessControl.enabled || compaction.mode !== CompactionMode.off) return ofPrefixes;
   return [

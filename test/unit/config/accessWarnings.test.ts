@@ -1,5 +1,6 @@
 /** Tests the warnings about access control. */
 
+import type { KeyAccess } from "../../../components/contract/access/accessControl.ts";
 import {
   listAccessWarnings,
   listMismatchedNameWarnings,
@@ -13,9 +14,63 @@ const listWarnings = (given: ClusterOptions): string[] =>
   listAccessWarnings(resolveClusterOptions("etcd", given));
 
 test("a prefix with an asterisk gets a warning", () => {
-  const till = ["/tills/*", "/shop/", ""].map((prefix) => ({ prefix, access: "read" as const }));
+  const till = ["/tills/*", "/shop/"].map((prefix) => ({ prefix, access: "read" as const }));
   expect(listWarnings({ accessControl: { enabled: true, users: { till } } })).toEqual([
     'accessControl.users["till"] has the prefix "/tills/*": a prefix is literal, so * matches only an asterisk. The prefix "/tills/" covers every key that begins with it',
+  ]);
+});
+
+function listPrefixWarnings(accessByPrefix: Record<string, KeyAccess>): string[] {
+  const app = Object.entries(accessByPrefix).map(([prefix, access]) => ({ prefix, access }));
+  const other = [{ prefix: "", access: "readwrite" as const }];
+  return listWarnings({ accessControl: { enabled: true, users: { app, other } } });
+}
+
+test.each<[Record<string, KeyAccess>, string]>([
+  [{ "/a/": "readwrite", "/a/b/": "read" }, 'read and write those keys, through "/a/"'],
+  [{ "/a/": "readwrite", "/a/b/": "write" }, 'read and write those keys, through "/a/"'],
+  [{ "/a": "read", "/a/b/": "read" }, 'read those keys, through "/a"'],
+  [{ "": "write", "/a/b/": "write" }, 'write those keys, through "" (all keys)'],
+  [
+    { "/": "read", "/a/": "write", "/a/b/": "readwrite" },
+    'read and write those keys, through "/" and "/a/"',
+  ],
+])("a permission that adds nothing gets a warning: %j", (given, meaning) => {
+  expect(listPrefixWarnings(given)).toEqual([
+    `accessControl.users["app"] has the prefix "/a/b/": it has no effect, because permissions only add up, and this user may already ${meaning}. Remove it, or, to restrict those keys, list only prefixes that do not cover them`,
+  ]);
+});
+
+test.each<Record<string, KeyAccess>>([
+  { "/config/": "read", "/config/app/": "readwrite" },
+  { "/config/": "read", "/config/app/": "write" },
+  { "/inbox/": "write", "/inbox/app/": "read" },
+  { "/a/": "readwrite", "/ab/": "read", "/b/a/": "read" },
+  { "/my app/": "read", "/büro/設定/": "read", '/"a"/': "read" },
+])("permissions that mean what they seem get no warning: %j", (given) => {
+  expect(listPrefixWarnings(given)).toEqual([]);
+});
+
+test.each([
+  ["/app/\n", String.raw`"/app/\n"`, "U+000A"],
+  ["/app/\r\n", String.raw`"/app/\r\n"`, "U+000D, U+000A"],
+  [" /app/ ", '" /app/ "', "U+0020"],
+  ["/app/ ", '"/app/ "', "U+0020"],
+  [" ", '" "', "U+0020"],
+  ["\0", String.raw`"\u0000"`, "U+0000"],
+  ["\ufeff/app/", String.raw`"\ufeff/app/"`, "U+FEFF"],
+  ["/a\u200bpp/", String.raw`"/a\u200bpp/"`, "U+200B"],
+  ["/my\u00a0app/", String.raw`"/my\u00a0app/"`, "U+00A0"],
+  ["/app/\u{e0001}", String.raw`"/app/\udb40\udc01"`, "U+E0001"],
+])("a prefix with a character that is easy to miss gets a warning: %j", (prefix, shown, codes) => {
+  expect(listPrefixWarnings({ [prefix]: "read" })).toEqual([
+    `accessControl.users["app"] has the prefix ${shown}: a prefix is literal, so it covers only keys that have the same white space or invisible characters (${codes}). Remove them, unless the keys have them`,
+  ]);
+});
+
+test.each(["'/app/'", '"/app/"', '""'])("a prefix in quotes gets a warning: %s", (prefix) => {
+  expect(listPrefixWarnings({ [prefix]: "read" })).toEqual([
+    `accessControl.users["app"] has the prefix ${JSON.stringify(prefix)}: a prefix is literal, so it covers only keys that begin with a quotation mark. Remove the marks, unless the keys have them`,
   ]);
 });
 
