@@ -24,7 +24,12 @@ import {
 import { runPulumi } from "../stack/pulumi.ts";
 import { getClusterSelection } from "../stack/selection.ts";
 import { addStackFlagsToCommands } from "../stack/suggestedCommands.ts";
-import { deriveOutputsFromState, type ClusterStateResources } from "../stack/stateOutputs.ts";
+import {
+  buildComponentType,
+  deriveOutputsFromState,
+  readRunRecord,
+  type ClusterStateResources,
+} from "../stack/stateOutputs.ts";
 import { exitCodes } from "../terminal/output.ts";
 import type { OperatorConfirmation } from "../stack/confirmation.ts";
 import { getAwsClientConfig } from "../aws/credentials.ts";
@@ -46,6 +51,32 @@ export interface VolumeAdoption {
   /** Ids of the old volumes that the state still has; empty if a refresh has dropped them. */
   readonly lost: readonly string[];
   readonly used: string;
+  /** Set if the state has dropped the volume, and with it the protection that it had. */
+  readonly needsProtection?: true;
+}
+
+function findRecord(
+  resources: ClusterStateResources,
+  kind: string,
+): PulumiStateResource | undefined {
+  return resources.find(({ type }) => type === buildComponentType(kind));
+}
+
+/** Leaves out the `Begun` of a finished run, which has the members as they were before that run. */
+function omitOutdatedRecord(resources: ClusterStateResources): ClusterStateResources {
+  const begun = findRecord(resources, "Begun");
+  const { run } = readRunRecord(findRecord(resources, "Transition"));
+  const isFinished = run !== undefined && run === readRunRecord(begun)["run"];
+  return isFinished ? resources.filter((each) => each !== begun) : resources;
+}
+
+function listRecordedVolumeIds(
+  records: readonly (PulumiStateResource | undefined)[],
+  member: string,
+): string[] {
+  return records
+    .flatMap((record) => readRecordedMembers(record?.outputs))
+    .flatMap((each) => (each.name === member ? [each.volumeId] : []));
 }
 
 /** Finds the members that use another volume than the one in Pulumi's state. */
@@ -53,6 +84,9 @@ export function planVolumeAdoptions(
   resources: ClusterStateResources,
   used: ReadonlyMap<string, string>,
 ): VolumeAdoption[] {
+  const isProtected = resources.some(
+    (each) => each.type === "aws:s3/bucket:Bucket" && each["retainOnDelete"] === true,
+  );
   return [...used].flatMap(([member, volumeId]) => {
     const ofMember = (wanted: string) =>
       resources.find(({ type, urn }) => type === wanted && urn.endsWith(`-${member}`));
@@ -60,15 +94,17 @@ export function planVolumeAdoptions(
     // A member's network interface has the same name and parent as its volume.
     const urn =
       volume?.urn ?? ofMember(eniResourceType)?.urn.replace(eniResourceType, volumeResourceType);
-    const known = resources
-      .flatMap(({ outputs }) => readRecordedMembers(outputs))
-      .flatMap((each) => (each.name === member ? [each.volumeId] : []));
+    // A run that has imported the volume and recorded its place has adopted it, even if it failed.
+    const placed = listRecordedVolumeIds([findRecord(resources, "Places")], member);
+    if (volume?.["importID"] === volumeId && placed.includes(volumeId)) return [];
+    const known = listRecordedVolumeIds(omitOutdatedRecord(resources), member);
     const lost = [...new Set([...known, volume?.id ?? volumeId])].filter((id) => id !== volumeId);
     // Pulumi itself replaced this volume in an unfinished run, and the member has not switched yet.
     const isBehind = volume !== undefined && volume.id !== volumeId && known.includes(volumeId);
+    const needsProtection = isProtected && volume === undefined;
     return urn === undefined || isBehind || (volume !== undefined && lost.length === 0)
       ? []
-      : [{ member, urn, lost, used: volumeId }];
+      : [{ member, urn, lost, used: volumeId, ...(needsProtection && { needsProtection }) }];
   });
 }
 
@@ -90,7 +126,7 @@ export function applyVolumeAdoptions(
     const imported = "importID" in resource && { importID: id };
     return { ...resource, id, ...imported, outputs: { ...resource.outputs, id } };
   });
-  const dropped = changes.flatMap(({ urn, used }) => {
+  const dropped = changes.flatMap(({ urn, used, needsProtection }) => {
     const twin = before.find(
       (each) => each.urn === urn.replace(volumeResourceType, eniResourceType),
     );
@@ -105,6 +141,7 @@ export function applyVolumeAdoptions(
             id: used,
             parent: twin["parent"],
             provider: twin["provider"],
+            ...(needsProtection && { retainOnDelete: true }),
           },
         ];
   });

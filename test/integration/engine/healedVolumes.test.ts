@@ -5,6 +5,7 @@ import { randomBytes } from "node:crypto";
 import { after, before, beforeEach, test } from "node:test";
 
 import { ownerTagKeys } from "../../../components/contract/names/tags.ts";
+import { planVolumeAdoptions } from "../../../scripts/cli/commands/stateAdoptVolumes.ts";
 import { getStateResources } from "../../../scripts/cli/stack/deployment.ts";
 import {
   StandInStack,
@@ -58,9 +59,10 @@ function heal(member: string, old: "deleted" | "abandoned"): string {
 
 async function assertAdopted(retained: boolean): Promise<void> {
   const ids = members.map((member) => findVolume(member)[0]);
-  const stored = getStateResources(await stack.exportState()).filter(
-    ({ type }) => type === volumeType,
-  );
+  const resources = getStateResources(await stack.exportState());
+  const used = new Map(members.map((member) => [member, findVolume(member)[0]]));
+  assert.deepEqual(planVolumeAdoptions(resources, used), []);
+  const stored = resources.filter(({ type }) => type === volumeType);
   assert.deepEqual(stored.map(({ id }) => id).sort(), ids.toSorted());
   assert.deepEqual(
     stored.map((each) => each["retainOnDelete"] === true),

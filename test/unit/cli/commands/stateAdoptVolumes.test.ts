@@ -7,7 +7,10 @@ import {
   planVolumeAdoptions,
 } from "../../../../scripts/cli/commands/stateAdoptVolumes.ts";
 import { getStateResources } from "../../../../scripts/cli/stack/deployment.ts";
-import { findClustersInState } from "../../../../scripts/cli/stack/stateOutputs.ts";
+import {
+  findClustersInState,
+  type ClusterStateResources,
+} from "../../../../scripts/cli/stack/stateOutputs.ts";
 
 test("only a volume that a member uses instead of the state's one is adopted, and nothing else changes", () => {
   const volume = (member: string, id: string) => ({
@@ -79,6 +82,12 @@ test("a volume that a refresh has dropped comes back, and what the next run comp
     { urn, type: volume, custom: true, id: "vol-0000000f", ...owner },
   ]);
   assert.deepEqual(planVolumeAdoptions(getStateResources(after), used), []);
+
+  // A shrink may follow at once, and retains the volume only by the option in the state.
+  const bucket = { urn: "urn:x::etcd-backup", type: "aws:s3/bucket:Bucket", retainOnDelete: true };
+  const ofProtected = planVolumeAdoptions([...getStateResources(before), bucket], used);
+  const added = getStateResources(applyVolumeAdoptions(before, ofProtected)).at(-1);
+  assert.deepEqual([added?.id, added?.["retainOnDelete"]], ["vol-0000000f", true]);
 });
 
 test("of two clusters in a stack, each has its own members and volumes", () => {
@@ -153,4 +162,24 @@ test("after an unfinished import, the entry that waits for deletion keeps its id
     imported("vol-c"),
     old,
   ]);
+});
+
+test("a record that the next run ignores does not make an adopted volume look lost", () => {
+  const record = (kind: string, volumeId: string, run?: number) => ({
+    urn: `urn:x::etcd-${kind}`,
+    type: `etcd-cluster:index:${kind}`,
+    outputs: { run, members: [{ name: "m1", volumeId }] },
+  });
+  const volume = { urn: "urn:x::etcd-m1", type: "aws:ebs/volume:Volume", id: "vol-b" };
+  const listLost = (resources: ClusterStateResources, used: string) =>
+    planVolumeAdoptions(resources, new Map([["m1", used]])).map(({ lost }) => lost);
+  const [begun, places] = [record("Begun", "vol-a", 2), record("Places", "vol-b")];
+  const finished = [record("Transition", "vol-b", 2), begun, places, volume];
+  assert.deepEqual(listLost(finished, "vol-b"), []);
+  assert.deepEqual(listLost(finished, "vol-c"), [["vol-b"]]);
+  assert.deepEqual(listLost(finished, "vol-a"), [["vol-b"]]);
+
+  const unfinished = [record("Transition", "vol-a", 1), begun, { ...volume, importID: "vol-b" }];
+  assert.deepEqual(listLost([...unfinished, places], "vol-b"), []);
+  assert.deepEqual(listLost([...unfinished, record("Places", "vol-a")], "vol-b"), [["vol-a"]]);
 });
