@@ -1,13 +1,23 @@
 #!/bin/bash
-# Fails unless this checkout contains the commit that the stack was last updated from. A run from an
-# older checkout would delete newer resources.
+# Usage: check-checkout.sh [--target PATTERN]...   with the targets that you have added to the job
+# Fails if the job could delete resources that this checkout lacks: because it is older than the
+# stack's last update, or because changes were deployed without a commit.
 set -euo pipefail
 
-# A failed update may have changed anything or nothing, so it counts beside the last successful one.
-commits=$(pulumi stack history --json --page-size 0 | node -p '
-  const updates = JSON.parse(fs.readFileSync(0)).filter(({ kind }) => kind === "update");
-  const count = updates.findIndex(({ result }) => result === "succeeded") + 1 || updates.length;
-  updates.slice(0, count).map(({ environment }) => environment?.["git.head"] || "none").join(" ")')
+# Only a successful update of the whole stack leaves nothing of earlier ones. The job's own runs,
+# which have this message, bring no uncommitted work, even if their checkout has stray files.
+summary=$(pulumi stack history --json --page-size 0 | node -p '
+  const updates = JSON.parse(fs.readFileSync(0))
+    .filter(({ kind }) => kind === "update")
+    .map(({ result, message, environment }) => ({ ...environment, result, isJob: message === "etcd-renewal" }));
+  const isWhole = (update) =>
+    update.result === "succeeded" &&
+    !update.isJob &&
+    !["target", "target-replace", "exclude"].some((flag) => "pulumi.flag." + flag in update);
+  const counted = updates.slice(0, updates.findIndex(isWhole) + 1 || updates.length);
+  const isDirty = counted.some((update) => !update.isJob && update["git.dirty"] !== "false");
+  [isDirty, ...new Set(counted.map((update) => update["git.head"] || "none"))].join(" ")')
+read -r is_dirty commits <<<"$summary"
 
 for commit in ${commits:-none}; do
   if [[ $commit == none ]]; then
@@ -19,3 +29,21 @@ for commit in ${commits:-none}; do
     exit 1
   fi
 done
+
+[[ $is_dirty == true ]] || exit 0
+
+# Pulumi gives a replacement's steps other names than "delete". An expiry marker holds only a date.
+if ! deleted=$(pulumi preview --json --non-interactive --target '**etcd-cluster:index:**' "$@" | node -p '
+  const { steps = [], diagnostics = [] } = JSON.parse(fs.readFileSync(0));
+  for (const { severity, message } of diagnostics) if (severity === "error") console.error(message);
+  const marker = /etcd-cluster:index:BackupBucket.[^:]+:[^:]+:BucketObjectv2::.+-expiry-/;
+  steps.filter(({ op, urn }) => op === "delete" && !marker.test(urn)).map(({ urn }) => "  " + urn).join("\n")'); then
+  echo "Nothing was renewed: the preview has failed, so it is not known what this job would delete. Mend the error above." >&2
+  exit 1
+fi
+if [[ -n $deleted ]]; then
+  echo "Nothing was renewed: the stack was updated with uncommitted changes, and this job would delete:
+$deleted
+To keep them, commit those changes and update this checkout. To delete them, run \`pulumi up\` once from a clean checkout." >&2
+  exit 1
+fi

@@ -35,10 +35,10 @@ jobs:
         with:
           role-to-assume: ${{ vars.AWS_ROLE_ARN }}
           aws-region: ${{ vars.AWS_REGION }}
-      # Add a --target for each resource of yours that delivers a certificate.
+      # Add a --target to both commands for each resource of yours that delivers a certificate.
       - run: |
           bash check-checkout.sh
-          pulumi up --yes --non-interactive --target '**etcd-cluster:index:**'
+          pulumi up --yes --non-interactive --message etcd-renewal --target '**etcd-cluster:index:**'
         env:
           ETCD_CLUSTER_RENEW_ONLY: "1"
           PULUMI_STACK: ${{ vars.PULUMI_STACK }}

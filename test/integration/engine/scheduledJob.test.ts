@@ -1,15 +1,15 @@
 /** Tests what the shipped job's target reaches, and what it leaves alone. */
 
 import assert from "node:assert/strict";
-import { rmSync } from "node:fs";
+import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { test } from "node:test";
+import { test, type TestContext } from "node:test";
 import { execa } from "execa";
 
 import { repositoryRoot } from "../../../lab/toolchain/engine.ts";
 import { getStateResources } from "../../../scripts/cli/stack/deployment.ts";
-import type { RunOptions } from "../../support/engine/standInStack.ts";
-import { listJobTargets } from "../../support/renewals.ts";
+import { unrelatedUrn, type RunOptions } from "../../support/engine/standInStack.ts";
+import { listJobTargets, readJobCommand } from "../../support/renewals.ts";
 import { beforeRelease } from "../../support/repetitions.ts";
 import { ownStack } from "./ownedStack.ts";
 
@@ -24,12 +24,19 @@ const withCluster: RunOptions["program"] = ({ EtcdCluster, Topic, settings }) =>
   return cluster;
 };
 
-const { stack, succeed, refuse, empty } = await ownStack(
+const { stack, run, succeed, refuse, empty } = await ownStack(
   { size: 1, clientCertificates: { app: { parameterName: "/app/etcd" } } },
   { program: withCluster },
 );
+const message = /--message (\S+)/.exec(readJobCommand())?.[1] ?? "";
 const job = {
-  command: ["up", "--yes", ...listJobTargets().flatMap((target) => ["--target", target])],
+  command: [
+    "up",
+    "--yes",
+    "--message",
+    message,
+    ...listJobTargets().flatMap((target) => ["--target", target]),
+  ],
   env: { ETCD_CLUSTER_RENEW_ONLY: "1" },
 };
 
@@ -60,37 +67,99 @@ test("the job renews without SSH, and changes only the listed ones of the user's
   assert.deepEqual((await succeed({}, { env: { NEWER: "apart" } })).operations, []);
 });
 
-test("the job's check passes only a checkout that contains the last update's commit", async (t) => {
-  const check = () =>
-    stack.runScript(join(repositoryRoot, "examples/scheduled-up/check-checkout.sh"));
-  const git = async (...args: string[]) => {
-    const author = ["-c", "user.name=test", "-c", "user.email=test@example.com"];
-    return (await execa("git", [...author, ...args], { cwd: stack.folder })).stdout;
-  };
-  const commit = async (message: string) => {
-    await git("commit", "--allow-empty", "--message", message);
-    return git("rev-parse", "HEAD");
-  };
-  const withoutGit = await check();
-  assert.equal(withoutGit.exitCode, 1);
-  assert.match(withoutGit.stderr, /^Nothing was renewed: .* did not run in a git checkout/);
+const check = (options: RunOptions = {}) =>
+  run(
+    {},
+    {
+      script: join(repositoryRoot, "examples/scheduled-up/check-checkout.sh"),
+      env: job.env,
+      ...options,
+    },
+  );
 
+async function git(...args: string[]): Promise<string> {
+  const author = ["-c", "user.name=test", "-c", "user.email=test@example.com"];
+  return (await execa("git", [...author, ...args], { cwd: stack.folder })).stdout;
+}
+
+async function commit(message: string): Promise<string> {
+  await git("commit", "--allow-empty", "--message", message);
+  return git("rev-parse", "HEAD");
+}
+
+/** Makes the stack's folder a clean checkout, which only `runDirty` makes dirty. */
+async function createCheckout(t: TestContext): Promise<void> {
   await git("init");
   t.after(() => {
     rmSync(join(stack.folder, ".git"), { recursive: true });
   });
+  mkdirSync(join(stack.folder, ".git/info"), { recursive: true });
+  writeFileSync(join(stack.folder, ".git/info/exclude"), "*\n!/uncommitted\n");
+}
+
+async function runDirty(options: RunOptions): Promise<void> {
+  const file = join(stack.folder, "uncommitted");
+  writeFileSync(file, "");
+  await succeed({}, options);
+  rmSync(file);
+}
+
+const passed = { failed: false, said: "", operations: [] };
+
+test("the job's check passes only a checkout that contains the last update's commit", async (t) => {
+  const withoutGit = await check();
+  assert.ok(withoutGit.failed);
+  assert.match(withoutGit.said, /^Nothing was renewed: .* did not run in a git checkout/);
+
+  await createCheckout(t);
   const [older, newer] = [await commit("older"), await commit("newer")];
   await succeed({}, { env: { NEWER: "child" } });
   await commit("not deployed yet");
-  assert.deepEqual(await check(), { exitCode: 0, stderr: "" });
+  assert.deepEqual(await check(), passed);
 
   await git("checkout", older);
   await succeed({}, { command: ["refresh", "--yes", "--skip-preview"] });
   const failed = await stack.run({ size: 0 });
   assert.ok(failed.failed, failed.said);
   const behind = await check();
-  assert.equal(behind.exitCode, 1);
-  assert.ok(behind.stderr.includes(`commit ${newer}, which this checkout lacks`), behind.stderr);
+  assert.ok(behind.failed);
+  assert.ok(behind.said.includes(`commit ${newer}, which this checkout lacks`), behind.said);
+});
+
+test("after a dirty update, the check stops a job that would delete, and no other", async (t) => {
+  const assertStopped = async (args: string[] = []) => {
+    const { failed, said } = await check({ args });
+    assert.match(said, /^Nothing was renewed: .* would delete:\n {2}urn:\S+:Topic::newer\n[^\n]+$/);
+    assert.ok(failed);
+  };
+  await createCheckout(t);
+  await commit("first");
+  await runDirty({ env: { NEWER: "apart" } });
+  await makeDue(/(?<!-ca)$/);
+  const state = await stack.exportState();
+  const marker = getStateResources(state).find(({ urn }) => urn.endsWith("-expiry-consumer-app"));
+  assert.ok(marker);
+  state.deployment.resources = [
+    ...getStateResources(state),
+    { ...marker, urn: `${marker.urn}-old`, id: "old" },
+  ];
+  await stack.importState(state);
+  assert.deepEqual(await check(), passed);
+
+  // Neither the job nor a person's targeted run makes the dirty update's resources safe to delete.
+  await succeed({}, job);
+  await succeed({}, { args: ["--target", unrelatedUrn] });
+  await assertStopped(["--target", "**:Topic::newer"]);
+  const broken = await check({ env: { ETCD_CLUSTER_RENEW_ONLY: "maybe" } });
+  assert.match(broken.said, /1 or 0 is expected.*Nothing was renewed: the preview has failed/s);
+  assert.ok(broken.failed);
+
+  // A clean update ends the watch, and the job's own dirty checkout does not begin another.
+  await succeed({}, { env: { NEWER: "child" } });
+  await runDirty({ ...job, env: { ...job.env, NEWER: "child" } });
+  assert.deepEqual(await check(), passed);
+  await runDirty({ env: { NEWER: "child" }, args: ["--target", unrelatedUrn] });
+  await assertStopped();
 });
 
 test(

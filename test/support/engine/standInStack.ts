@@ -52,6 +52,8 @@ export interface RunOptions {
   /** By default `up --yes --skip-preview`. */
   readonly command?: readonly string[];
   readonly args?: readonly string[];
+  /** A bash script that runs in the place of the command, and passes its arguments on to Pulumi. */
+  readonly script?: string;
   /** These operations fail without an effect. */
   readonly failAt?: OperationSelector;
   /** Pulumi gets Ctrl-C during this operation, which takes effect. A command then fails. */
@@ -173,7 +175,10 @@ export class StandInStack {
     const isWarm = !isCold && this.product === repositoryRoot && runsProgram(command);
     const program = isWarm ? await serveProgram(this.buildEnvironment(env)) : undefined;
     const client = program === undefined ? [] : [`--client=${program.address}`];
-    const child = this.start([...command, ...args, ...client], env);
+    const child =
+      options.script === undefined
+        ? this.start([...command, ...args, ...client], env)
+        : this.spawn("bash", [options.script, ...args, ...client], env);
     const { failed, all, timedOut } = await child;
     for (const { stop } of servers) stop();
     const said = all + ((await program?.stop()) ?? "");
@@ -198,12 +203,6 @@ export class StandInStack {
       NODE_OPTIONS: "",
     });
     return callCli(args, { cwd: this.ensureProject(), env, extendEnv: false });
-  }
-
-  /** Runs a bash script in the project's folder, where `pulumi` works on the stack. */
-  async runScript(path: string) {
-    const { exitCode, stderr } = await this.spawn("bash", [path], {});
-    return { exitCode, stderr };
   }
 
   async exportState(): Promise<PulumiCheckpoint> {
