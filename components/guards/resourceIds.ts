@@ -5,6 +5,13 @@
 
 import * as pulumi from "@pulumi/pulumi";
 
+import {
+  accessKinds,
+  formatResourceLabel,
+  foundationKinds,
+  hasResourceKind,
+  isWatchedResource,
+} from "../contract/stored/runRecords.ts";
 import { readResourceId } from "../engine/lastRun.ts";
 import { abortOnProblems } from "../engine/refusal.ts";
 import type { Registration } from "../engine/runOutcome.ts";
@@ -13,18 +20,6 @@ import type { RecordedClusterState } from "../plan/changes/runRecords.ts";
 
 /** Ids by `<last word of the type> <name>`; empty for a resource that is only planned. */
 export type ResourceIds = Readonly<Record<string, string>>;
-
-const foundationKinds: readonly string[] = ["Vpc", "Key", "Bucket"];
-
-/** Resources that give access, or run machines, for as long as they exist. */
-const accessKinds: readonly string[] = [
-  "Group",
-  "Instance",
-  "KeyPair",
-  "RolePolicyAttachment",
-  "SecurityGroupEgressRule",
-  "SecurityGroupIngressRule",
-];
 
 const keyRoles = new WeakMap<pulumi.Resource, KeyRole>();
 
@@ -37,18 +32,10 @@ export function assignKeyRole<Key extends pulumi.Resource>(role: KeyRole, key: K
   return key;
 }
 
-function formatLabel({ type, name }: Registration): string {
-  return `${type.split(":").at(-1) ?? ""} ${name}`;
-}
-
-function hasKind(label: string, kinds: readonly string[]): boolean {
-  return kinds.includes(label.slice(0, label.indexOf(" ")));
-}
-
 function listDropped(before: ResourceIds, now: ResourceIds, kinds: readonly string[]): string[] {
   const kept = new Set(["", ...Object.values(now)]);
   return Object.entries(before)
-    .filter(([label, id]) => hasKind(label, kinds) && !kept.has(id))
+    .filter(([label, id]) => hasResourceKind(label, kinds) && !kept.has(id))
     .map(([label, id]) => `${label} (${id})`);
 }
 
@@ -57,13 +44,14 @@ export async function reviewResourceIds(
   registrations: readonly Registration[],
   before: ResourceIds = {},
 ): Promise<ResourceIds> {
-  const kinds = [...foundationKinds, ...accessKinds];
   const watched = await Promise.all(
     registrations
-      // `backup.secondRegion` may remove the key and the bucket of the copy.
-      .filter(({ name }) => !/-backup-copy-[a-z]+(-[a-z]+)+-\d+$/.test(name))
-      .map((each) => ({ ...each, label: formatLabel(each), role: keyRoles.get(each.resource) }))
-      .filter(({ label, role }) => role !== undefined || hasKind(label, kinds))
+      .map((each) => ({
+        ...each,
+        label: formatResourceLabel(each.type, each.name),
+        role: keyRoles.get(each.resource),
+      }))
+      .filter(({ label, role }) => role !== undefined || isWatchedResource(label))
       // The engine has no state for a resource that has failed.
       .map(async (each) => ({ ...each, id: await readResourceId(each.resource).catch(() => "") })),
   );

@@ -8,6 +8,7 @@ import type { CpuArchitecture } from "../plan/machine/artifacts.ts";
 import { keySettingsSchema } from "../contract/stored/runRecords.ts";
 import { checkBootScript } from "../plan/changes/bootScript.ts";
 import { checkImmutableSettings } from "../plan/changes/immutableSettings.ts";
+import { checkLateProtection } from "../plan/changes/lateProtection.ts";
 import { checkProviderDefaultTags } from "../plan/settings/defaultTags.ts";
 import { checkClusterNameUnused } from "../plan/changes/earlierCluster.ts";
 import type { SettingProblem } from "../contract/util/problems.ts";
@@ -210,6 +211,7 @@ export class ChangeGuard {
         abortOnProblems([
           ...claimClusterName(settings, accountId),
           ...checkClusterTransition(found.shape, shape),
+          ...checkLateProtection({ ...found, ...existing }, description, shape.size),
           ...checkImmutableSettings(
             getExistingImmutableValues(existing),
             getConfiguredImmutableValues(settings),

@@ -82,6 +82,8 @@ export const previousRunSettingsSchema = z.object({
   anyProcessor: z.boolean().optional(),
   /** Whether `state repair` has rebuilt the record, so that no `verify` vouches for it. */
   isRebuilt: z.boolean().optional(),
+  /** Whether `state repair` has found a volume that Pulumi would not retain. */
+  isUnprotected: z.boolean().optional(),
 });
 
 /** The settings that choose keys. A run that has begun with them cannot always be taken back. */
@@ -95,6 +97,35 @@ export const keySettingsSchema = z.object({
 const removedMembersSchema = z.record(z.string(), z.object({ run: z.number(), at: z.number() }));
 
 export type RemovedMembers = z.output<typeof removedMembersSchema>;
+
+/** The kinds in `resourceIds` that everything else stands on. A kind is the last word of a type. */
+export const foundationKinds: readonly string[] = ["Vpc", "Key", "Bucket"];
+
+/** The kinds in `resourceIds` that give access, or run machines, for as long as they exist. */
+export const accessKinds: readonly string[] = [
+  "Group",
+  "Instance",
+  "KeyPair",
+  "RolePolicyAttachment",
+  "SecurityGroupEgressRule",
+  "SecurityGroupIngressRule",
+];
+
+/** A resource's key in `resourceIds`. */
+export function formatResourceLabel(type: string, name: string): string {
+  return `${type.split(":").at(-1) ?? ""} ${name}`;
+}
+
+export function hasResourceKind(label: string, kinds: readonly string[]): boolean {
+  return kinds.includes(label.slice(0, label.indexOf(" ")));
+}
+
+/** Whether `resourceIds` has this resource for its kind alone, as it has keys for their role. */
+export function isWatchedResource(label: string): boolean {
+  // `backup.secondRegion` may remove the key and the bucket of the copy.
+  const isCopy = /-backup-copy-[a-z]+(-[a-z]+)+-\d+$/.test(label);
+  return !isCopy && hasResourceKind(label, [...foundationKinds, ...accessKinds]);
+}
 
 /** `Transition`: the last run that applied everything and verified every member. */
 export const completedRunSchema = z.object({

@@ -4,8 +4,17 @@ import { z } from "zod";
 import { buildPhysicalNames } from "../../../components/contract/names/names.ts";
 import { allMemberNames } from "../../../components/contract/names/storage.ts";
 import { ownerTagKeys } from "../../../components/contract/names/tags.ts";
+import {
+  formatResourceLabel,
+  hasResourceKind,
+  isWatchedResource,
+} from "../../../components/contract/stored/runRecords.ts";
 import type { PulumiStateResource } from "../stack/deployment.ts";
-import { buildComponentType, readResourceProperty } from "../stack/stateOutputs.ts";
+import {
+  buildComponentType,
+  getResourceName,
+  readResourceProperty,
+} from "../stack/stateOutputs.ts";
 import {
   findResource,
   isCurrent,
@@ -117,6 +126,16 @@ export function rebuildNetwork(network: StateResources, cluster: StateResources)
   };
 }
 
+/** The state does not show a key's role, so this lists every key and certificate. */
+export function rebuildResourceIds(resources: StateResources): Record<string, string> {
+  const keyKinds = ["PrivateKey", "SelfSignedCert", "LocallySignedCert"];
+  const entries = resources
+    .filter(isCurrent)
+    .map((each) => [formatResourceLabel(each.type, getResourceName(each)), each.id ?? ""] as const)
+    .filter(([label]) => isWatchedResource(label) || hasResourceKind(label, keyKinds));
+  return Object.fromEntries(entries);
+}
+
 /**
  * Rebuilds a standalone part's record. A setting that no resource shows is left out, and so is free
  * to change in the next run.
@@ -130,7 +149,11 @@ export function rebuildBuilt(part: StateResources, cluster: StateResources): obj
     const clusterName =
       findClusterTag(part) ??
       readText(findResource(part, "SelfSignedCert"), "subject", "organization");
-    return { fixed: { clusterName, region, kmsKeyArn: findConfiguredKey(part) } };
+    const isAuthority = part[0]?.type === buildComponentType("TlsAuthority");
+    return {
+      fixed: { clusterName, region, kmsKeyArn: findConfiguredKey(part) },
+      ...(isAuthority && { resourceIds: rebuildResourceIds(part) }),
+    };
   }
   const network = rebuildNetwork(part, cluster);
   const natSubnetId = readText(findResource(part, "NatGateway", /-nat$/), "subnetId");

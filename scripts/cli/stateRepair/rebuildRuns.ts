@@ -11,7 +11,7 @@ import {
   selectResources,
   type StateResources,
 } from "./evidence.ts";
-import { rebuildMembers, rebuildPlaces } from "./rebuildLayout.ts";
+import { rebuildMembers, rebuildPlaces, rebuildResourceIds } from "./rebuildLayout.ts";
 
 /** Picks the latest of `1`, `1+2`, `2+1`, `2`, …, so that no dropped authority is trusted again. */
 function findLatestRotation(values: string[]): string | undefined {
@@ -60,6 +60,7 @@ export function rebuildTransition(
   const reboots = desired.some(({ rebootForUpdates }) => rebootForUpdates);
   const isMonitored = findResource(cluster, "MetricAlarm") !== undefined;
   const hasLogins = findResource(cluster, "BucketObjectv2", /-m\d-logins$/) !== undefined;
+  const volumes = selectResources(cluster.filter(isCurrent), "Volume", /:MemberIdentity\$/);
   return {
     ...places,
     ...findLatestVersions(cluster),
@@ -75,7 +76,9 @@ export function rebuildTransition(
     }),
     // An agent from before the logins takes no new SSH keys, and may know only one architecture.
     ...(hasLogins ? { anyProcessor: true } : { sshKeyGeneration: undefined }),
+    resourceIds: rebuildResourceIds([...cluster, ...network]),
     isRebuilt: true,
+    ...(volumes.some((each) => each["retainOnDelete"] !== true) && { isUnprotected: true }),
   };
 }
 

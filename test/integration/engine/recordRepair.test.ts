@@ -63,6 +63,12 @@ test("garbled records are refused, and rebuilt without AWS; a revoked key stays 
   );
 
   assert.match((await stack.run(created)).said, /a revocation cannot be undone/);
+  const keys = ["tls-client-ca", "tls-passwords", "operator", "m1-ssh-host"];
+  const args = keys.flatMap((name) => ["--replace", `**:PrivateKey::etcd-${name}`]);
+  const replacement = await stack.run(revoked, { command: ["preview"], args });
+  assert.ok(replacement.failed, replacement.said);
+  for (const name of keys)
+    assert.match(replacement.said, RegExp(`etcd-${name}\\b.*would replace it`));
   assert.deepEqual(await deploy(revoked), before);
   assert.deepEqual(planRecordRepairs(await stack.exportState(), Date.now()), []);
 });

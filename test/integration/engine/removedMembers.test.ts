@@ -1,13 +1,14 @@
-/** Tests, against Pulumi's engine, when the objects of removed members begin to expire. */
+/** Tests, against Pulumi's engine, what is kept of removed members, and for how long. */
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { getStateResources } from "../../../scripts/cli/stack/deployment.ts";
 import type { RunResult } from "../../support/engine/standInStack.ts";
+import { volumeType } from "../../support/engine/world.ts";
 import { ownStack } from "./ownedStack.ts";
 
-const { stack, run, succeed } = await ownStack({ size: 3 });
+const { stack, run, succeed, refuse } = await ownStack({ size: 3 });
 
 interface Removed {
   run: number;
@@ -71,4 +72,18 @@ void test("after a run of an older release, the bucket says who has left, and th
   await passDays(30);
   assert.deepEqual(listCommands(await succeed()), []);
   assert.deepEqual(listRemovedRules(), listRules("m5"));
+});
+
+void test("a shrink is refused until a finished run has protected the volumes", async () => {
+  const refusal = /would delete the volumes of m2 and m3.*previous size/s;
+  await succeed({ deletionProtection: false });
+  await refuse(refusal, { size: 1 });
+  assert.ok(
+    (await run({}, { failAt: "etcd-m1-verify", args: ["--replace", "**::etcd-m1-verify"] })).failed,
+  );
+  await refuse(refusal, { size: 1 });
+  await succeed();
+  await succeed({ size: 1 });
+  const volumes = [...stack.world.resources.values()].filter(({ type }) => type === volumeType);
+  assert.equal(volumes.length, 3);
 });

@@ -85,7 +85,7 @@ for (const file of readdirSync(pastFolder)) {
     );
     const rebuilt = state.repair(...present);
     for (const kind of present) {
-      // The resources do not show what the last completed run had, so only the next run records it.
+      // The resources do not show exactly what the last completed run had.
       const ofLastRun = ["run", "settings", "secretSettings", "inputs", "resourceIds", "removed"];
       const expected = omit(before.find(kind).outputs, ...ofLastRun, "anyProcessor");
       assert.deepEqual(rebuilt[kind], {
@@ -96,12 +96,37 @@ for (const file of readdirSync(pastFolder)) {
   });
 }
 
+test("a rebuilt record has every id that the run had recorded, and no other of those kinds", () => {
+  const state = new RecordedState("ef98a78.json");
+  const recorded = state.find("Transition").outputs["resourceIds"] as Fields;
+  const bucket = state.find("Bucket");
+  state.resources.push(
+    { ...bucket, id: "replaced", delete: true },
+    { ...bucket, id: "copy", urn: `${bucket.urn}-copy-eu-west-1` },
+  );
+  const rebuilt = state.repair("Transition")["Transition"]?.["resourceIds"] as Fields | undefined;
+  const unguarded = Object.keys({ ...rebuilt }).filter(
+    (label) => label.includes("SignedCert ") && !(label in recorded),
+  );
+  assert.deepEqual(omit(rebuilt, ...unguarded), recorded);
+});
+
+test("a rebuilt record says whether a volume lacks its protection", () => {
+  const state = new RecordedState();
+  for (const member of ["m1", "m2", "m3"]) state.find("Volume", member)["retainOnDelete"] = true;
+  assert.equal(state.repair("Transition")["Transition"]?.["isUnprotected"], undefined);
+  delete state.find("Volume", "m3")["retainOnDelete"];
+  assert.equal(state.repair("Transition")["Transition"]?.["isUnprotected"], true);
+});
+
 test("all records are rebuilt at once, whether garbled, foreign or emptied", () => {
   const transition = original.find("Transition").outputs;
   for (const outputs of [garbled, { ...secret, value: unknownValueMarker }, { tags: {} }, {}]) {
     const state = new RecordedState();
     for (const kind of kinds) state.find(kind).outputs = outputs;
-    assert.deepEqual(state.repair(), {
+    const rebuilt = state.repair();
+    rebuilt["Transition"] = omit(rebuilt["Transition"], "resourceIds", "isUnprotected");
+    assert.deepEqual(rebuilt, {
       Transition: { ...omit(transition, "run", "settings"), isRebuilt: true, version: 1 },
       Begun: {
         ...original.find("Begun").outputs,
@@ -258,7 +283,13 @@ test("standalone parts get their records back without a cluster", () => {
       type: "etcd-cluster:index:Built",
       parent: part.urn,
     });
-    assert.deepEqual(state.repair("Built"), { Built: { ...expected, version: 1 } });
+    const { Built, ...others } = state.repair("Built");
+    assert.deepEqual([omit(Built, "resourceIds"), others], [{ ...expected, version: 1 }, {}]);
+    const key = original.find("PrivateKey", "-client-ca");
+    assert.equal(
+      (Built?.["resourceIds"] as Fields | undefined)?.[`PrivateKey ${getResourceName(key)}`],
+      kind === "TlsAuthority" ? key.id : undefined,
+    );
   }
 });
 
