@@ -39,29 +39,37 @@ const tlsCipherSuites = [
   "TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256",
 ];
 
+const featureGates = [
+  "CompactHashCheck=true",
+  "InitialCorruptCheck=true",
+  "LeaseCheckpoint=true",
+  // Without this, etcd persists checkpoints only while it knows that no member runs 3.5.
+  "LeaseCheckpointPersist=true",
+  "StopGRPCServiceOnDefrag=true",
+].join(",");
+
 /**
- * Turns on corruption checks, and makes a member stop serving while it defragments. etcd 3.6
+ * Turns on corruption checks, makes a member stop serving while it defragments, and turns on lease
+ * checkpoints, without which every new leader gives each lease its whole TTL again. etcd 3.6
  * replaced these experimental flags with feature gates.
  */
-const corruptionCheckEnvByMinor: Readonly<
-  Record<EtcdMinorVersion, Readonly<Record<string, string>>>
-> = {
+const featureEnvByMinor: Readonly<Record<EtcdMinorVersion, Readonly<Record<string, string>>>> = {
   "3.5": {
     ETCD_EXPERIMENTAL_INITIAL_CORRUPT_CHECK: "true",
     ETCD_EXPERIMENTAL_COMPACT_HASH_CHECK_ENABLED: "true",
     ETCD_EXPERIMENTAL_COMPACT_HASH_CHECK_TIME: "1m",
     ETCD_EXPERIMENTAL_STOP_GRPC_SERVICE_ON_DEFRAG: "true",
+    ETCD_EXPERIMENTAL_ENABLE_LEASE_CHECKPOINT: "true",
+    ETCD_EXPERIMENTAL_ENABLE_LEASE_CHECKPOINT_PERSIST: "true",
     // The agent overrides this count. Removing it would restart every cluster on 3.5.
     ETCD_SNAPSHOT_COUNT: "10000",
   },
   "3.6": {
-    ETCD_FEATURE_GATES:
-      "CompactHashCheck=true,InitialCorruptCheck=true,StopGRPCServiceOnDefrag=true",
+    ETCD_FEATURE_GATES: featureGates,
     ETCD_COMPACT_HASH_CHECK_TIME: "1m",
   },
   "3.7": {
-    ETCD_FEATURE_GATES:
-      "CompactHashCheck=true,InitialCorruptCheck=true,StopGRPCServiceOnDefrag=true",
+    ETCD_FEATURE_GATES: featureGates,
     ETCD_COMPACT_HASH_CHECK_TIME: "1m",
   },
 };
@@ -143,6 +151,6 @@ export function buildEtcdEnvironment(settings: EtcdSettings): Record<string, str
     ETCD_LOGGER: "zap",
     ETCD_LOG_LEVEL: settings.logLevel ?? "info",
     ETCD_LOG_OUTPUTS: "stderr",
-    ...corruptionCheckEnvByMinor[getEtcdMinorVersion(settings.version)],
+    ...featureEnvByMinor[getEtcdMinorVersion(settings.version)],
   };
 }

@@ -14,7 +14,7 @@ import {
   scaleTimeoutSeconds,
 } from "../../../../components/contract/limits/dataTimeout.ts";
 import { isOperationalError, withRetries } from "../../../../components/contract/util/retry.ts";
-import { readDatabase } from "../datadir/database.ts";
+import { readDatabase, readEtcdutlVersion } from "../datadir/database.ts";
 import { withSandboxedEtcd, type SandboxFolders } from "./sandbox.ts";
 
 /** Seconds for a batch of the log archive or a member's log, not counting the database. */
@@ -43,6 +43,7 @@ export async function replayWalInSandbox(options: WalReplayOptions): Promise<voi
   const flags = [
     "--listen-client-urls=unix://client.sock",
     "--listen-metrics-urls=unix://metrics.sock",
+    ...buildCheckpointFlags(await readEtcdutlVersion(join(options.etcdFolder, "etcdutl"))),
     // Failed writes do not change the database, so their index is saved only with the next change
     // or snapshot.
     ...(options.isForced === true ? forceNewClusterFlags : ["--snapshot-count", "10"]),
@@ -98,6 +99,16 @@ async function waitUntilEntriesSaved(
     { timeoutSeconds, pauseMs: 50, signal, isTransient: isOperationalError },
     isSaved,
   ).catch(() => undefined);
+}
+
+/**
+ * Flags that make etcd save the log's lease checkpoints. A keep-alive clears its lease's checkpoint
+ * through the log, so without them a renewed lease would end early after the restore.
+ */
+function buildCheckpointFlags(version: string): string[] {
+  return version.startsWith("3.5.")
+    ? ["--experimental-enable-lease-checkpoint", "--experimental-enable-lease-checkpoint-persist"]
+    : ["--feature-gates=LeaseCheckpoint=true,LeaseCheckpointPersist=true"];
 }
 
 /** Flags that make the replaying etcd the cluster's only member. */
