@@ -11,6 +11,7 @@ import {
   bucketKeys,
   thinnedBackupTag,
 } from "../../../components/contract/names/storage.ts";
+import { parseRaisedIndex } from "../../../components/contract/stored/raisedLog.ts";
 import { retryWhileThrottled } from "../adapters/aws/throttling.ts";
 import { BadObjectError } from "../adapters/aws/objectStore.ts";
 import type { Bucket } from "../adapters/aws/s3.ts";
@@ -258,13 +259,13 @@ export async function tagArchiveForExpiry(
  * first members.
  */
 function describeGenerationStart(generation: number, seed: GenerationSeed): BackupCandidate {
-  const { source, initial } = seed;
+  const { source, initial, token } = seed;
   return source.kind === "new"
     ? { key: "", sha256: "", rank: { generation, term: 0, index: 0 }, birth: seed }
     : {
         key: source.key,
         sha256: source.sha256,
         birth: seed,
-        rank: { generation, term: 1, index: initial.length },
+        rank: { generation, term: 1, index: parseRaisedIndex(token) ?? initial.length },
       };
 }

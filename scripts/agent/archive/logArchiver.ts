@@ -5,6 +5,7 @@ import { rename, rm, utimes, writeFile } from "node:fs/promises";
 import { setTimeout as sleep } from "node:timers/promises";
 
 import type { MemberConfig } from "../../../components/contract/stored/memberConfig.ts";
+import { parseRaisedIndex } from "../../../components/contract/stored/raisedLog.ts";
 import { withEtcdClient, type EtcdEndpoint } from "../adapters/etcd/client.ts";
 import type { Machine } from "../adapters/machine/desiredState.ts";
 import { readLastGoodRecord } from "../adapters/machine/goodRecord.ts";
@@ -95,10 +96,11 @@ export class LogArchiver {
     // Imported lazily, to keep the agent's memory small.
     const { uploadLogArchive } = await import("./upload.ts");
     const write = async (): Promise<void> => {
-      const { generation, roster } = await this.#mayUpload(etcd);
+      const { generation, roster, token } = await this.#mayUpload(etcd);
       await uploadLogArchive({
         ...how,
         generation,
+        raisedIndex: parseRaisedIndex(token),
         say: logLine,
         logFolder: paths.writeAheadLog,
         member: this.#machine.member,

@@ -30,6 +30,8 @@ export interface ArchiveUploadOptions {
   readonly member: string;
   /** The generation of this member's data. */
   readonly generation: number;
+  /** The index after which the generation's log begins, if that is raised. */
+  readonly raisedIndex?: number | undefined;
   /** The names of all members. */
   readonly roster: readonly string[];
   /** The folder of etcd's write-ahead log. */
@@ -332,7 +334,7 @@ async function hasBackupWithEntry(
  * and objects that a restore would ignore, so that their entries are uploaded again.
  */
 async function findArchiveEnds(
-  { bucket, generation, member, roster }: ArchiveUploadOptions,
+  { bucket, generation, member, roster, raisedIndex }: ArchiveUploadOptions,
   leader: { readonly term: bigint; readonly index: bigint },
 ): Promise<ArchiveEndPositions> {
   const isOurs = ({ rank }: { readonly rank: LogPosition }): boolean =>
@@ -341,7 +343,9 @@ async function findArchiveEnds(
   const reported = await readReportedLeaders(bucket, generation, roster);
   const leaders = new Map([...reported, [Number(leader.term), member]]);
   const backups = (await listBackups(bucket, generation)).filter(isOurs);
-  const newest = backups[0]?.rank ?? { generation, term: 0, index: 0 };
+  const origin =
+    raisedIndex === undefined ? { term: 0, index: 0 } : { term: 1, index: raisedIndex };
+  const newest = backups[0]?.rank ?? { generation, ...origin };
   const { byLeader, journal } = await findLeaderBackupAndLog(bucket, leaders, backups, newest);
   const start = byLeader?.rank ?? newest;
   const logOf = (copy: LogArchiveTier): GaplessLog => {

@@ -48,7 +48,7 @@ export const clusterRecordSchema = z.strictObject({
   clusterUid: z.uuid(),
   /** Number of the cluster's current data history: 1 at creation, one more after each restore. */
   generation: z.int().min(1),
-  /** `--initial-cluster-token` of this generation. */
+  /** `--initial-cluster-token` of this generation; see also `parseRaisedIndex`. */
   token: z.string().regex(/^[a-z0-9-]{1,128}$/),
   /** Increases with every change of phase. Only the epoch tells which of two records is newer. */
   epoch: z.int().min(1),

@@ -3,6 +3,7 @@
 import { randomUUID } from "node:crypto";
 
 import type { MemberConfig } from "../../../components/contract/stored/memberConfig.ts";
+import { appendRaisedIndex } from "../../../components/contract/stored/raisedLog.ts";
 import type { RollCallAttestation } from "./memberReports.ts";
 import {
   maxRecordEpoch,
@@ -119,7 +120,11 @@ export function withRecordCorrected(
 }
 
 /** The data with which a generation is about to begin, and what is added to its revision. */
-export type NextGenerationSource = StoredGenerationSource & { readonly bump: number };
+export type NextGenerationSource = StoredGenerationSource & {
+  readonly bump: number;
+  /** The index at which the generation's log begins, if it is raised. */
+  readonly raisedIndex?: number;
+};
 
 /**
  * The record of the next generation, without leaving members, and with the volumes that the members
@@ -139,17 +144,27 @@ export function nextGeneration(
       return used === true && attested === volumeId ? { ...entry, used } : entry;
     });
   const before = record.source;
+  const token = buildInitialClusterToken("next", record.clusterUid, generation);
   return {
     clusterUid: record.clusterUid,
     generation,
-    token: buildInitialClusterToken("next", record.clusterUid, generation),
+    token: source === "new" ? token : appendRaisedIndex(token, source.raisedIndex),
     epoch: record.epoch + 1,
     phase: "open",
     initial: roster.map(({ name }) => name),
     roster,
     joined: [],
     formed: false,
-    source: source === "new" ? { kind: "new" } : { kind: "snapshot", ...source },
+    source:
+      source === "new"
+        ? { kind: "new" }
+        : {
+            kind: "snapshot",
+            key: source.key,
+            sha256: source.sha256,
+            rank: source.rank,
+            bump: source.bump,
+          },
     earlierSources:
       before.kind === "new"
         ? record.earlierSources

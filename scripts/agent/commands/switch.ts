@@ -31,6 +31,7 @@ import { listBackupFacts } from "../backup/store.ts";
 import { nextGeneration, withRollCallOpened } from "../cluster/recordChanges.ts";
 import { planOperatorRestoreStep } from "../decisions/recovery/operatorRestore.ts";
 import { queryPeerMemberLists, isAnyEtcdListening } from "../consistency/peers.ts";
+import { queryMayRaiseLog } from "../recovery/raisedLog.ts";
 import { addRevisionBump } from "../recovery/source.ts";
 import { readPreparedSource } from "./prepare.ts";
 import { recordEvent } from "../adapters/machine/eventSpool.ts";
@@ -183,7 +184,8 @@ export async function switchGeneration(
         );
       }
       if (source === undefined) return {};
-      const named = addRevisionBump(source, record, { attestations, backups });
+      const raisesLog = await queryMayRaiseLog(bucket, record, attestations);
+      const named = addRevisionBump(source, record, { attestations, backups, raisesLog });
       const begun = nextGeneration(record, attestations, named);
       const put = await withFailpoints("switch:put", () =>
         writeClusterRecord(bucket, begun, { ifMatch: etag }),

@@ -24,6 +24,7 @@ import type { RollCallAttestation, AttestedCopy } from "../cluster/memberReports
 import type { ClusterRecord } from "../cluster/record.ts";
 import type { VolumeContents, VolumeMarker } from "../cluster/volumeMarker.ts";
 import type { ActionContext } from "./context.ts";
+import { buildAttestationMetadata } from "./raisedLog.ts";
 import { findUnreadableSource } from "./rollCall.ts";
 
 /** How long to wait for this machine's running upload. After that, the next round tries again. */
@@ -44,7 +45,10 @@ export async function publishAttestation(
   await withLock(
     async () => {
       const attestation = await buildAttestation(context, record);
-      await withFailpoints("attest:put", () => putAttestation(context.machine.bucket, attestation));
+      const metadata = buildAttestationMetadata(context.desired.config);
+      await withFailpoints("attest:put", () =>
+        putAttestation(context.machine.bucket, attestation, metadata),
+      );
     },
     uploadLockWaitSeconds,
     paths.uploadLock,

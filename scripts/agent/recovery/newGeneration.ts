@@ -22,6 +22,7 @@ import type { GenerationSource } from "../decisions/facts.ts";
 import { describeRecoveryLoss } from "../decisions/recovery/lossNotices.ts";
 import { updateClusterRecord, type ActionContext } from "./context.ts";
 import { confirmEarlySource } from "./earlySource.ts";
+import { queryMayRaiseLog } from "./raisedLog.ts";
 import { withProgressReports } from "./rollCall.ts";
 import {
   addRevisionBump,
@@ -130,8 +131,10 @@ async function prepareGenerationSource(
   await stopEtcd();
   // Every etcd has stopped, so the bump can be fixed now, and the test restore can be the real one.
   const now = Date.now();
+  const raisesLog = await queryMayRaiseLog(context.machine.bucket, record, roll.attestations);
+  const evidence = { ...roll, raisesLog };
   const planRestore: SourceContext["planRestore"] = (verified) => {
-    const bumped = addRevisionBump(verified, record, roll, now);
+    const bumped = addRevisionBump(verified, record, evidence, now);
     const next = nextGeneration(record, roll.attestations, bumped);
     return next.initial.includes(self.member)
       ? describeRestoreTarget(context, next, bumped.bump)
@@ -140,7 +143,8 @@ async function prepareGenerationSource(
   const planned = { ...context, planRestore, refusesMismatch };
   return withScratchFolder(self.volumeId, async (folder) => {
     const early = await confirmEarlySource(context, record, source, folder);
-    if (early !== undefined) return { ...early, bumped: addRevisionBump(early, record, roll, now) };
+    if (early !== undefined)
+      return { ...early, bumped: addRevisionBump(early, record, evidence, now) };
     // The work of an earlier attempt takes space that this one needs.
     await stopEarlySource();
     await forgetEarlySource();
@@ -150,7 +154,7 @@ async function prepareGenerationSource(
         source.kind === "own"
           ? await makeSourceFromOwnData(planned, source, folder, acceptDamage)
           : await makeSourceFromBucket(planned, source, folder);
-      return verified && { ...verified, bumped: addRevisionBump(verified, record, roll, now) };
+      return verified && { ...verified, bumped: addRevisionBump(verified, record, evidence, now) };
     } catch (error) {
       if (error instanceof BadObjectError && source.kind !== "own") {
         const { sha256 } = source.kind === "backup" ? source.backup : source;
@@ -187,6 +191,7 @@ async function makeSourceFromOwnData(
         etcdFolder: paths.etcdFolder,
         log: logLine,
         acceptDamage,
+        erasesFreePages: true,
       }),
     ),
   );

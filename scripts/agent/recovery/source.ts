@@ -66,19 +66,25 @@ export interface SourceContext extends Pick<ActionContext, "machine"> {
 /** A replay has given other data than the cluster had. */
 export class ReplayMismatchError extends Error {}
 
-/** Adds the revision bump to a verified source, as the cluster record stores it. */
+/**
+ * Adds the revision bump to a verified source, as the cluster record stores it. A raised log begins
+ * at the number of the first revision: the bump puts that above every known entry's index, and above
+ * the number of entries that etcd can have written by now.
+ */
 export function addRevisionBump(
   { key, sha256, rank, revision, above = 0 }: VerifiedSource,
   record: ClusterRecord,
-  evidence: RevisionEvidence,
+  evidence: RevisionEvidence & { readonly raisesLog: boolean },
   now = Date.now(),
 ): NextGenerationSource {
   const seen = Math.max(revision, above);
+  const bump = seen - revision + computeRevisionBump(seen, record, evidence, now);
   return {
     key,
     sha256,
     rank,
-    bump: seen - revision + computeRevisionBump(seen, record, evidence, now),
+    bump,
+    ...(evidence.raisesLog ? { raisedIndex: revision + bump } : {}),
   };
 }
 
@@ -134,7 +140,7 @@ async function makeSourceFromArchive(
         bucket,
         backup,
         upTo,
-        { folder, etcdFolder: paths.etcdFolder, log: logLine, prunes: true },
+        { folder, etcdFolder: paths.etcdFolder, log: logLine, prunes: true, erasesFreePages: true },
         cut === undefined ? { readings } : { readings, upTo: cut.index },
       ),
     ),

@@ -22,6 +22,7 @@ const maxJsonObjectBytes = 2 ** 20;
 const recordSummarySchema = z.object({
   clusterUid: z.uuid(),
   generation: z.int().min(1),
+  token: z.string().optional(),
   epoch: z.int().optional(),
   phase: z.enum(["open", "rollCall"]).optional(),
   source: z.object({

@@ -5,6 +5,7 @@ import {
   memberRestorePasses,
   scaleTimeoutSeconds,
 } from "../../../components/contract/limits/dataTimeout.ts";
+import { parseRaisedIndex } from "../../../components/contract/stored/raisedLog.ts";
 import { nameFailedHead } from "../../../components/contract/util/unreadableObject.ts";
 import { readRecordSummary } from "../aws/backups.ts";
 import { createS3Client } from "../aws/bucketClient.ts";
@@ -20,7 +21,7 @@ import {
   type ClusterStackOutputs,
 } from "../stack/outputs.ts";
 import { formatCliCommand } from "../stack/suggestedCommands.ts";
-import { restartCachingClientsAdvice } from "../terminal/advice.ts";
+import { restartCachingClientsAdvice, restartPasswordClientsAdvice } from "../terminal/advice.ts";
 import { setInterruptionReport } from "../terminal/interruption.ts";
 import { exitCodes, printJson, printProgress, printResult } from "../terminal/output.ts";
 import type { ClusterRestorePlan } from "./plan.ts";
@@ -79,6 +80,14 @@ async function readSourceBytes(stack: ClusterStackOutputs): Promise<number> {
   return head.ContentLength ?? 0;
 }
 
+/** Whether clients may hold tokens that the running generation neither accepts nor refuses. */
+async function mayHaveHangingLogins(stack: ClusterStackOutputs): Promise<boolean> {
+  if (stack.hasAccessControl !== true) return false;
+  const client = createS3Client(getAwsApiConfig());
+  const { token = "" } = await readRecordSummary(client, requireBackupBucket(stack));
+  return parseRaisedIndex(token) === undefined;
+}
+
 /**
  * Unfences the plan's members, and verifies the cluster. `skipped` says why nothing was restored.
  */
@@ -127,6 +136,8 @@ export async function unfenceAndVerify(
   else printResult(`${done}; ${result}`);
   // A run that restores nothing may be finishing one that was interrupted before this advice.
   printProgress(restartCachingClientsAdvice);
+  if (await mayHaveHangingLogins(stack).catch(() => true))
+    printProgress(restartPasswordClientsAdvice);
   setInterruptionReport(undefined);
   if (confirmation.isPossible) await (verified ? notes.close() : notes.markUnverified());
   return verified ? exitCodes.ok : exitCodes.unhealthy;

@@ -10,3 +10,8 @@ export const restartCachingClientsAdvice: string =
 export const adviceAfterRecovery: string =
   "Restart clients that cache without watching, such as Vault, if they have run since before " +
   "the recovery: they may serve what was lost, and lose the writes that they acknowledge.";
+
+/** etcd never answers a request whose token is from a later entry than its restored log has. */
+export const restartPasswordClientsAdvice: string =
+  "Restart clients that log in with a password, such as Patroni and all users of " +
+  "gatewayConnections: this restore could not end their logins, so their requests hang.";

@@ -9,6 +9,7 @@ import { join } from "node:path";
 import { after, before } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { buildBackupKey } from "../../../components/contract/stored/backupKey.ts";
+import { raiseLogIndex } from "../../../scripts/agent/adapters/datadir/raiseLog.ts";
 import type { LogBatchOptions } from "../../../scripts/agent/archive/batchedLog.ts";
 import { recoverFromArchive } from "../../../scripts/agent/archive/replay.ts";
 import { uploadLogArchive } from "../../../scripts/agent/archive/upload.ts";
@@ -42,12 +43,13 @@ export function setUpArchiveCluster(folder: string, programs: string) {
   });
 
   /** What every member's agent does: again and again, for as long as the test runs. */
-  const keep = (member: Member, generation: number): void => {
+  const keep = (member: Member, generation: number, raisedIndex?: number): void => {
     const attempt = async (): Promise<void> => {
       while (!ending.signal.aborted) {
         await uploadLogArchive({
           member: member.name,
           generation,
+          raisedIndex,
           bucket,
           seconds: 1,
           roster: [member.name],
@@ -116,11 +118,12 @@ export function setUpArchiveCluster(folder: string, programs: string) {
   const restored = async (
     file: string,
     name: string,
-    how: { peerUrl?: string; using?: EtcdProcesses; options?: string[] } = {},
+    how: { peerUrl?: string; using?: EtcdProcesses; options?: string[]; raisedIndex?: bigint } = {},
   ): Promise<Member> => {
     const member = etcd.member(name);
     const { peerUrl = member.peerUrl, using = etcd, options: more = [] } = how;
     await using.restore(file, { ...member, peerUrl }, more);
+    if (how.raisedIndex !== undefined) await raiseLogIndex(member.data, how.raisedIndex);
     using.start(member, [member], "new");
     await etcd.serving(member);
     return member;

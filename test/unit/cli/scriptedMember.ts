@@ -79,6 +79,12 @@ type Script = Partial<
   >
 >;
 
+/** The cluster record's token, and what the stack says. */
+interface ClusterFacts {
+  readonly token?: string;
+  readonly hasAccessControl?: true;
+}
+
 export async function startScriptedMember() {
   const shell = await startShell();
   const { file, objects, replies } = shell;
@@ -125,13 +131,14 @@ export async function startScriptedMember() {
         replies.set(method, () => [403, "<Error><Code>AccessDenied</Code></Error>"]);
     },
     /** `facts` replace fields of the answer. Every member of the roster gives that answer. */
-    reset(facts: Partial<typeof answer> = {}) {
+    reset(facts: Partial<typeof answer> = {}, { token = "next", ...more }: ClusterFacts = {}) {
       const { roster } = { ...answer, ...facts };
       const stack = {
         ...outputs,
         members: roster.map((name) => ({ ...member, name, groupName: `dev-${name}` })),
         memberHostKeys: Object.fromEntries(roster.map((name) => [name, hostKey(name)])),
         backupBucket: bucket,
+        ...more,
       };
       shell.reset(buildStateWithOutputs(stack).deployment.resources);
       writeFileSync(file("answer"), JSON.stringify({ ...answer, point, ...facts }));
@@ -144,7 +151,7 @@ export async function startScriptedMember() {
         const source = { kind: "snapshot", key: sourceKey };
         const clusterUid = "11111111-1111-4111-8111-111111111111";
         if (key === "control/cluster.json")
-          return [200, JSON.stringify({ clusterUid, generation: readGeneration(), source })];
+          return [200, JSON.stringify({ clusterUid, generation: readGeneration(), token, source })];
         if (key !== "") return [200, stored().get(key) ?? ""];
         const listed = [...stored()]
           .filter(([name]) => name.startsWith(searchParams.get("prefix") ?? ""))

@@ -13,7 +13,12 @@ export interface ObjectStore {
   /** Whether any version or delete marker of the key exists. */
   everExisted(key: string): Promise<boolean>;
   /** Puts if the condition holds; "refused" when it does not. */
-  put(key: string, text: string, condition: PutCondition): Promise<"done" | "refused">;
+  put(
+    key: string,
+    text: string,
+    condition: PutCondition,
+    metadata?: Readonly<Record<string, string>>,
+  ): Promise<"done" | "refused">;
 }
 
 /** An object is missing, or its content is not the expected one. A retry does not help. */

@@ -172,8 +172,9 @@ export async function replaceOwnObject(
 export async function putAttestation(
   store: ObjectStore,
   attestation: RollCallAttestation,
+  metadata: Readonly<Record<string, string>> = {},
 ): Promise<"done" | "refused"> {
   const key = bucketKeys.attestation(attestation.epoch, attestation.member);
   const text = `${toCanonicalJson(attestationSchema.parse(attestation))}\n`;
-  return store.put(key, text, { ifNoneMatch: "*" });
+  return store.put(key, text, { ifNoneMatch: "*" }, metadata);
 }

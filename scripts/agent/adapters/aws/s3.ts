@@ -163,7 +163,12 @@ export class Bucket implements ObjectStore {
     return hasAnyVersion(this.#clients, this.#named(key));
   }
 
-  async put(key: string, text: string, condition: PutCondition): Promise<"done" | "refused"> {
+  async put(
+    key: string,
+    text: string,
+    condition: PutCondition,
+    metadata: Readonly<Record<string, string>> = {},
+  ): Promise<"done" | "refused"> {
     const { PutObjectCommand } = await import("./sdk/s3.ts");
     const s3 = await this.#clients.s3();
     try {
@@ -173,6 +178,7 @@ export class Bucket implements ObjectStore {
             ...this.#named(key),
             Body: text,
             ContentType: "application/json",
+            Metadata: metadata,
             ...("ifMatch" in condition
               ? { IfMatch: condition.ifMatch }
               : { IfNoneMatch: condition.ifNoneMatch }),

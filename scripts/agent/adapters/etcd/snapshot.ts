@@ -9,8 +9,10 @@ import {
   etcdDataPasses,
   scaleTimeoutSeconds,
 } from "../../../../components/contract/limits/dataTimeout.ts";
+import { parseRaisedIndex } from "../../../../components/contract/stored/raisedLog.ts";
 import { extractErrorOutput } from "../../cluster/etcdOutput.ts";
 import { BadObjectError } from "../aws/objectStore.ts";
+import { raiseLogIndex } from "../datadir/raiseLog.ts";
 import { downgradeDatabaseVersions } from "../datadir/versions.ts";
 import { paths } from "../os/paths.ts";
 import { isInputFailure, runOrThrow, runAtLowPriority, ProgramFailed } from "../os/process.ts";
@@ -113,6 +115,7 @@ export interface SnapshotRestoreOptions {
   /** The value of `--initial-cluster`, as in `m1=https://…:2380,…`. */
   readonly initialCluster: string;
   readonly peerUrl: string;
+  /** The generation's cluster token, which also says whether its log is raised, and to where. */
   readonly token: string;
   readonly bump: number;
   readonly signal?: AbortSignal | undefined;
@@ -153,6 +156,8 @@ export async function restoreSnapshot(options: SnapshotRestoreOptions): Promise<
     const database = join(dataDirectory, "member", "snap", "db");
     await withReadAhead(database, restore);
     await downgradeDatabaseVersions(database, etcdFolder);
+    const raisedIndex = parseRaisedIndex(options.token);
+    if (raisedIndex !== undefined) await raiseLogIndex(dataDirectory, BigInt(raisedIndex));
   } catch (error) {
     if (!(error instanceof ProgramFailed)) throw error;
     const ran = { ...error.ran, stderr: extractErrorOutput(error.ran.stderr) };

@@ -8,6 +8,7 @@
  * wrong now or was wrong at an earlier restore.
  */
 
+import { parseRaisedIndex } from "../../../../components/contract/stored/raisedLog.ts";
 import { parseBackupKey } from "../../cluster/backupKey.ts";
 import type { ClusterRecord } from "../../cluster/record.ts";
 import type { RollCallFacts } from "../facts.ts";
@@ -43,7 +44,7 @@ export type RevisionEvidence = Pick<RollCallFacts, "attestations" | "backups">;
  */
 export function computeRevisionBump(
   revision: number,
-  record: Pick<ClusterRecord, "generation" | "source">,
+  record: Pick<ClusterRecord, "generation" | "source" | "token">,
   evidence: RevisionEvidence,
   now: number,
 ): number {
@@ -60,7 +61,7 @@ export function computeRevisionBump(
  * revision, so the revision's lead over the log index never grows.
  */
 function findHighestKnownRevision(
-  { generation, source }: Pick<ClusterRecord, "generation" | "source">,
+  { generation, source, token }: Pick<ClusterRecord, "generation" | "source" | "token">,
   { attestations, backups }: RevisionEvidence,
 ): number {
   const leads = new Map<number, number>();
@@ -69,7 +70,8 @@ function findHighestKnownRevision(
   for (const { rank, revision } of backups.flatMap(({ key }) => parseBackupKey(key) ?? [])) {
     raise(rank.generation, revision - rank.index);
   }
-  if (source.kind === "snapshot") {
+  // A raised log begins at the number of its first revision, so the revision has no lead.
+  if (source.kind === "snapshot" && parseRaisedIndex(token) === undefined) {
     raise(generation, leadOf(source.rank.generation) + source.rank.index + source.bump);
   }
   return [

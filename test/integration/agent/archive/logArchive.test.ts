@@ -9,6 +9,7 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "n
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, it } from "node:test";
+import { parseRaisedIndex } from "../../../../components/contract/stored/raisedLog.ts";
 import { readDatabase } from "../../../../scripts/agent/adapters/datadir/database.ts";
 import { readWal } from "../../../../scripts/agent/adapters/datadir/wal/log.ts";
 import { attachArchivedLog } from "../../../../scripts/agent/archive/list.ts";
@@ -367,7 +368,7 @@ await forEachMinor((version, programs) => {
     /** Writes, loses the disk, and returns what comes back, and what is expected. */
     const lost = async (member: Member, about: typeof record) => {
       const { generation } = about;
-      keep(member, generation);
+      keep(member, generation, parseRaisedIndex(about.token));
       for (let n = 0; n < 5; n += 1) await etcd.put(member, "key", `${generation}-${n}`);
       await etcd.etcdctl(member, "user", "add", `user-${generation}:secret`);
       const revision = await revisionOf(member);
@@ -408,6 +409,27 @@ await forEachMinor((version, programs) => {
     const last = await restored(next.file, "again-second");
     assert.deepEqual(await everything(last, next.revision), next.expected);
     await etcd.stop(last, "SIGKILL");
+
+    // The same with a raised log, whose beginning is no gap.
+    const raised = { ...record, generation: 80, token: `test-index-${bump}`, source };
+    writeFileSync(first.file, s3.objects.get(key) ?? "");
+    const third = await restored(first.file, "m5", {
+      peerUrl: `https://${address}:2380`,
+      options: [
+        "--initial-cluster-token",
+        raised.token,
+        "--bump-revision",
+        `${bump}`,
+        "--mark-compacted",
+      ],
+      raisedIndex: BigInt(bump),
+    });
+    const told = output.length;
+    assert.equal((await lost(third, raised)).revision, next.revision);
+    assert.deepEqual(
+      output.slice(told).filter((line) => line.includes("in no log")),
+      [],
+    );
   });
 
   it("an upgrade in the middle of the log", async (t) => {

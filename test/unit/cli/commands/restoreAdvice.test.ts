@@ -2,7 +2,10 @@
 
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
-import { restartCachingClientsAdvice as advice } from "../../../../scripts/cli/terminal/advice.ts";
+import {
+  restartCachingClientsAdvice as advice,
+  restartPasswordClientsAdvice,
+} from "../../../../scripts/cli/terminal/advice.ts";
 import { needs } from "../../../support/programs.ts";
 import { callCli } from "../../../support/inProcess/programs.ts";
 import { sourceKey as copy, startScriptedMember } from "../scriptedMember.ts";
@@ -15,8 +18,8 @@ after(() => {
 const python = needs("python3");
 
 /** Returns the exit code, and for both outputs how often each has the advice, and its last line. */
-async function runRestore(line: string, facts: object = {}) {
-  member.reset(facts);
+async function runRestore(line: string, facts: object = {}, cluster: object = {}) {
+  member.reset(facts, cluster);
   const { exitCode, stdout, stderr } = await callCli(["restore", ...line.split(" ")], {
     env: member.variables,
     extendEnv: false,
@@ -54,3 +57,14 @@ test(
     });
   },
 );
+
+for (const [title, cluster, isNamed] of [
+  ["named if the log is not raised", { hasAccessControl: true }, true],
+  ["not named if the log is raised", { hasAccessControl: true, token: "next-index-900" }, false],
+  ["not named without access control", {}, false],
+] as const) {
+  test(`clients with a password are ${title}`, python, async () => {
+    const { seen, stderr } = await runRestore("--confirm dev", {}, cluster);
+    assert.deepEqual([seen.exitCode, stderr.includes(restartPasswordClientsAdvice)], [0, isNamed]);
+  });
+}

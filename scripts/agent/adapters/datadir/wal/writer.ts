@@ -6,16 +6,15 @@
 
 import { randomBytes } from "node:crypto";
 import { existsSync } from "node:fs";
-import { appendFile, mkdir, writeFile } from "node:fs/promises";
+import { appendFile, mkdir } from "node:fs/promises";
 import { join } from "node:path";
 
 import { readDatabase, type DatabaseFacts } from "../database.ts";
 import { buildV2Store } from "../v2Store.ts";
-import { crc32c } from "./crc32c.ts";
 import { WalFrameBuffer } from "./frame.ts";
 import { getWalFolder } from "./log.ts";
-import { encodeHardState, encodeWalMetadata, walRecordTypes } from "./protobuf.ts";
-import { encodeVarint } from "./wireFormat.ts";
+import { encodeHardState, encodeWalMetadata, walRecordTypes, type ConfState } from "./protobuf.ts";
+import { encodeSnapshotRecord, writeSnapFile } from "./raftSnapshot.ts";
 
 interface EncodedRaftEntry {
   readonly term: bigint;
@@ -47,8 +46,7 @@ export class WalWriter {
   static async behind(dataDirectory: string): Promise<WalWriter> {
     const folder = getWalFolder(dataDirectory);
     await mkdir(folder, { recursive: true, mode: 0o700 });
-    const snapshots = join(dataDirectory, "member", "snap");
-    const file = join(snapshots, "db");
+    const file = join(dataDirectory, "member", "snap", "db");
     const database = existsSync(file) ? await readDatabase(file) : undefined;
     const log = new WalWriter(join(folder, firstSegmentName), database);
     // Use a random member id, so that no entry adds or removes this member: real ids are hashes.
@@ -58,15 +56,13 @@ export class WalWriter {
       walRecordTypes.metadata,
       encodeWalMetadata({ memberId: owner, clusterId: unusedRaftId }),
     );
-    const position = [encodeVarintField(1, log.#index), encodeVarintField(2, log.#term)];
-    if (database !== undefined) {
-      const conf = encodeConfState(database);
-      position.push(encodeBytesField(3, conf));
-      const about = { term: log.#term, index: log.#index, conf, store: await buildV2Store(file) };
-      const name = `${formatPaddedHex(about.term)}-${formatPaddedHex(about.index)}.snap`;
-      await writeFile(join(snapshots, name), encodeSnapFile(about), { mode: 0o600 });
+    const position = { term: log.#term, index: log.#index };
+    const conf = database && buildReplayConfState(database);
+    if (conf !== undefined) {
+      const store = Buffer.from(await buildV2Store(file));
+      await writeSnapFile(dataDirectory, { ...position, conf, store });
     }
-    log.#frames.add(walRecordTypes.snapshot, Buffer.concat(position));
+    log.#frames.add(walRecordTypes.snapshot, encodeSnapshotRecord(position, conf));
     return log;
   }
 
@@ -106,46 +102,13 @@ export class WalWriter {
   }
 }
 
-const formatPaddedHex = (value: bigint): string => value.toString(16).padStart(16, "0");
-
-const encodeVarintField = (field: number, value: bigint): Buffer =>
-  Buffer.concat([Buffer.from([field << 3]), encodeVarint(value)]);
-
-const encodeBytesField = (field: number, value: Buffer): Buffer =>
-  Buffer.concat([Buffer.from([(field << 3) | 2]), encodeVarint(BigInt(value.length)), value]);
-
 /**
- * Encodes a `raftpb.ConfState` with one voter that does not exist: a restored database has no
- * voters until the members change, and etcd panics if entries remove the last voter. The extra
- * voter also keeps the replaying etcd from winning an election.
+ * The database's members, and one voter that does not exist: a restored database has no voters
+ * until the members change, and etcd panics if entries remove the last voter. The extra voter also
+ * keeps the replaying etcd from winning an election.
  */
-function encodeConfState({ conf }: DatabaseFacts): Buffer {
-  const ids = (field: number, list: readonly string[] = []): Buffer[] =>
-    list.map((id) => encodeVarintField(field, BigInt(`0x${id}`)));
-  const voters = new Set([unusedRaftId.toString(16), ...(conf?.voters ?? [])]);
-  return Buffer.concat([...ids(1, [...voters]), ...ids(2, conf?.learners)]);
-}
-
-/**
- * Encodes a `snappb.Snapshot` around a `raftpb.Snapshot`: etcd before 3.7 starts from this file.
- */
-function encodeSnapFile(about: {
-  readonly term: bigint;
-  readonly index: bigint;
-  readonly conf: Buffer;
-  readonly store: string;
-}): Buffer {
-  const metadata = [
-    encodeBytesField(1, about.conf),
-    encodeVarintField(2, about.index),
-    encodeVarintField(3, about.term),
-  ];
-  const snapshot = Buffer.concat([
-    encodeBytesField(1, Buffer.from(about.store)),
-    encodeBytesField(2, Buffer.concat(metadata)),
-  ]);
-  return Buffer.concat([
-    encodeVarintField(1, BigInt(crc32c(0, snapshot))),
-    encodeBytesField(2, snapshot),
-  ]);
+function buildReplayConfState({ conf }: DatabaseFacts): ConfState {
+  const parseIds = (list: readonly string[] = []): bigint[] => list.map((id) => BigInt(`0x${id}`));
+  const voters = new Set([unusedRaftId, ...parseIds(conf?.voters)]);
+  return { voters: [...voters], learners: parseIds(conf?.learners) };
 }

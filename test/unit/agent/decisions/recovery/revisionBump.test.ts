@@ -98,6 +98,14 @@ describe("a clock that is behind what is known", () => {
     expect(first(restored(3, 2, margin), now, { backups })).toBe(ahead + 2 * margin);
   });
 
+  it("a raised log's index is counted once", () => {
+    const ahead = byNow + 100 * day;
+    const raised = { ...restored(2, 1, ahead - 40), token: `next-index-${ahead}` };
+    expect(first(raised, now, { backups: [backup(2, ahead + 900, ahead + 300)] })).toBe(
+      ahead + 900 + margin,
+    );
+  });
+
   it("so does the copy itself", () => {
     expect(computeRevisionBump(10 * byNow, record(), { attestations: [], backups: [] }, now)).toBe(
       margin,
