@@ -58,10 +58,10 @@ export async function checkSourceIfDue(view: UpkeepObservation): Promise<void> {
   const due = await findDueSourceCheck(view);
   if (due === undefined) return;
   const { generation } = due.record;
-  const saveState = (isDone: boolean): Promise<void> => {
+  const saveState = async (isDone: boolean): Promise<void> => {
     const attempts = due.attempts + 1;
     const state: SourceCheckState = { generation, attempts, triedAt: Date.now(), isDone };
-    return writeFileDurably(paths.sourceCheck, JSON.stringify(state));
+    await writeFileDurably(paths.sourceCheck, JSON.stringify(state));
   };
   await saveState(false);
   try {

@@ -25,6 +25,7 @@ await cluster.put("/balance", "RIGHT-VALUE");
 await cluster.put("/RIGHT-NAME", "value");
 await cluster.uploaded();
 const firstUploads = new Set(s3.objects.keys());
+await cluster.restart();
 for (let n = 0; n < 10; n += 1) await cluster.put("/busy", String(n).repeat(100_000));
 await etcd.etcdctl(member, "compact", "12", "--physical");
 await cluster.uploaded();
@@ -70,8 +71,9 @@ it("compares as far as a damaged log goes", async (context) => {
   assert.partialDeepStrictEqual(await compareSource("WRONG"), { count: 2, listed });
 });
 
-it("uses no backup from after the source's term, and none of another cluster", async (context) => {
-  assert.equal(await compareSource("WRONG", { term: rank.term - 1 }), undefined);
+it("uses nothing from after the source's term, and no backup of another cluster", async (context) => {
+  assert.equal((await compareSource("WRONG", { term: rank.term - 1 }))?.upTo, 3);
+  assert.equal(await compareSource("WRONG", { term: 1 }), undefined);
   s3.objectMetadata.delete(backup);
   context.after(() => s3.objectMetadata.set(backup, metadata));
   assert.equal(await compareSource("WRONG"), undefined);
