@@ -39,6 +39,8 @@ export interface ReplayWorkDir {
   readonly checkRoom?: (backup: Pick<BackupCandidate, "key">, logBytes: number) => Promise<void>;
   /** Drops overwritten and deleted revisions after each batch, so that the database stays small. */
   readonly prunes?: boolean;
+  /** Set for a snapshot that goes into the bucket, where no deleted value should. */
+  readonly erasesFreePages?: boolean;
 }
 
 export interface ArchiveReplayOptions extends LogReplayRange {
@@ -66,7 +68,7 @@ export async function recoverFromArchive(
   bucket: Bucket,
   backup: BackupCandidate,
   upTo: LogPosition,
-  { folder, etcdFolder, log, progress, checkRoom, prunes }: ReplayWorkDir,
+  { folder, etcdFolder, log, progress, checkRoom, prunes, erasesFreePages }: ReplayWorkDir,
   part: ArchiveReplayOptions = {},
 ): Promise<ArchiveReplayResult> {
   await checkRoom?.(backup, sumArchivedLogBytes(backup.rank, backup.journal ?? [], part.upTo));
@@ -113,6 +115,7 @@ export async function recoverFromArchive(
       etcdFolder,
       log,
       isCopy: true,
+      erasesFreePages,
       afterReplay: afterPortion,
     });
     checkRevision(Number(recovered.index), recovered.revision);

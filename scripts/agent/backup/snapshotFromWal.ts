@@ -7,7 +7,7 @@ import { basename, dirname, join } from "node:path";
 
 import { verboseLinePrefix } from "../../../components/contract/stored/events.ts";
 import {
-  checkDatabase,
+  checkAndHashDatabase,
   readLastApplied,
   readDatabase,
   type DatabaseFacts,
@@ -28,6 +28,7 @@ import {
   type RaftEntryId,
 } from "../cluster/logPosition.ts";
 import { SandboxExitError } from "../adapters/etcd/sandbox.ts";
+import { makeErasedSnapshot } from "./erasedCopy.ts";
 
 /** A survivor's data, as one file from which a cluster can be restored. */
 export interface RecoveredSnapshot {
@@ -70,6 +71,8 @@ export interface SurvivorRecoveryOptions {
   readonly isCopy?: boolean;
   /** Leaves out the entries after this index, which the database must not have applied. */
   readonly upTo?: bigint;
+  /** Set for a snapshot that goes into the bucket, where no deleted value should. */
+  readonly erasesFreePages?: boolean | undefined;
   /** May read or rewrite the finished database, before it is checked and hashed. */
   readonly afterReplay?: (database: string) => Promise<void>;
 }
@@ -105,12 +108,17 @@ export async function snapshotSurvivorData(
   const { workFolder, etcdFolder, log } = options;
   return withReplayedDatabase(options, async (database, last) => {
     await options.afterReplay?.(database);
-    const [found, sha256] = await awaitBothSettled(
-      verifyReplayedDatabase(database, last, etcdFolder),
-      appendSnapshotHash(database),
-    );
+    const verified = verifyReplayedDatabase(database, last, etcdFolder);
+    const finishSnapshot = async (): Promise<{ file: string; sha256: string }> => {
+      const erased =
+        options.erasesFreePages === true
+          ? await makeErasedSnapshot(database, verified, options)
+          : undefined;
+      return erased ?? { file: database, sha256: await appendSnapshotHash(database) };
+    };
+    const [found, { file: finished, sha256 }] = await awaitBothSettled(verified, finishSnapshot());
     const file = `${workFolder}.db`;
-    await rename(database, file);
+    await rename(finished, file);
     await syncFolder(dirname(file));
     log(`${verboseLinePrefix}${basename(file)} holds revision ${found.revision}`);
     return { file, sha256, ...last, revision: found.revision };
@@ -298,10 +306,10 @@ async function verifyReplayedDatabase(
   database: string,
   last: RaftEntryId,
   etcdFolder: string,
-): Promise<DatabaseFacts & { revision: bigint }> {
-  const problem = await checkDatabase(database, etcdFolder);
-  if (problem !== undefined) {
-    throw new SurvivorRecoveryError("survivorDoesNotReplay", problem);
+): Promise<DatabaseFacts & { revision: bigint; hash: string | undefined }> {
+  const { damage, hash } = await checkAndHashDatabase(database, etcdFolder);
+  if (damage !== undefined) {
+    throw new SurvivorRecoveryError("survivorDoesNotReplay", damage);
   }
   const found = await readDatabase(database);
   if (found.consistentIndex < last.index) {
@@ -309,5 +317,5 @@ async function verifyReplayedDatabase(
     throw new SurvivorRecoveryError("survivorDoesNotReplay", reason);
   }
   // A database without a key is at revision 1.
-  return { ...found, revision: found.revision ?? 1n };
+  return { ...found, revision: found.revision ?? 1n, hash };
 }

@@ -40,7 +40,11 @@ export async function cutLogAtBadEntry(uploads: boolean): Promise<AgentResponse<
     if (found === undefined) return {};
     const badEntry = { ...found, index: Number(found.index), lastIndex: Number(found.lastIndex) };
     if (!uploads) return { badEntry };
-    const snapshot = await snapshotSurvivorData({ ...options, upTo: found.index - 1n });
+    const snapshot = await snapshotSurvivorData({
+      ...options,
+      upTo: found.index - 1n,
+      erasesFreePages: true,
+    });
     await rm(dataDirectory, { recursive: true });
     const { generation } = record;
     const rank = { generation, term: Number(snapshot.term), index: Number(snapshot.index) };

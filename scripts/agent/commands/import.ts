@@ -43,7 +43,8 @@ export async function importAsBackup(clusterUid: string, only?: string): Promise
   const isOwn = (await requireClusterRecord(bucket)).record.clusterUid === clusterUid;
   const theirs = bucket.within(bucketKeys.imported(clusterUid));
   const convert = async (workDir: ReplayWorkDir): Promise<ImportAnswer> => {
-    const snapshot = await buildImportedSnapshot(bucket, clusterUid, workDir, only);
+    const erasing = { ...workDir, erasesFreePages: true };
+    const snapshot = await buildImportedSnapshot(bucket, clusterUid, erasing, only);
     const { file, sha256 } = await cleanImportedSnapshot(snapshot, isOwn, workDir.log);
     const backup = describeSnapshotAsBackup(
       member,

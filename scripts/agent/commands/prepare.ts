@@ -200,7 +200,7 @@ async function prepareImportedSource(
   isWanted: (data: SourceIdentity) => Promise<boolean>,
 ): Promise<VerifiedSource | undefined> {
   const { uid } = request;
-  const pruning = { ...workDir, prunes: true };
+  const pruning = { ...workDir, prunes: true, erasesFreePages: true };
   const snapshot = await ("listing" in request
     ? buildSnapshotAtPoint(machine.bucket, request, pruning)
     : buildImportedSnapshot(machine.bucket, uid, pruning, request.key));

@@ -43,6 +43,7 @@ export async function prepareEarlySource(machine: Machine, folder: string): Prom
         etcdFolder: paths.etcdFolder,
         log: logLine,
         isInUse: true,
+        erasesFreePages: true,
       }),
     ),
   );

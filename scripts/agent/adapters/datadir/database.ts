@@ -200,8 +200,17 @@ export async function readEtcdutlVersion(program: string): Promise<string> {
 export async function checkDatabase(
   file: string,
   etcdFolder: string,
-  passes: number = etcdDataPasses.check,
+  passes?: number,
 ): Promise<string | undefined> {
+  return (await checkAndHashDatabase(file, etcdFolder, passes)).damage;
+}
+
+/** Like `checkDatabase`. An intact file has etcdutl's hash of all its buckets' keys and values. */
+export async function checkAndHashDatabase(
+  file: string,
+  etcdFolder: string,
+  passes: number = etcdDataPasses.check,
+): Promise<{ readonly damage?: string; readonly hash?: string | undefined }> {
   const { size } = await stat(file);
   const seconds = getCheckCpuLimitSeconds(size);
   const timeoutSeconds = scaleTimeoutSeconds(60 + seconds, size, passes);
@@ -216,20 +225,20 @@ export async function checkDatabase(
   );
   const ran = await withReadAhead(file, check);
   if (ran.code === 0) {
-    return undefined;
+    return { hash: /"hash":(\d+)/.exec(ran.stdout)?.[1] };
   }
   if (ran.code === sigkillExitCode && parseCpuSeconds(ran.stdout) >= seconds - 1) {
-    return "etcdutl did not reach the end of its pages";
+    return { damage: "etcdutl did not reach the end of its pages" };
   }
   const stderr = extractErrorOutput(ran.stderr);
   // A page that leads outside of the file makes etcdutl panic, with a stack of many lines.
   const output = stderr.trim().split("\n").slice(0, 3).join("; ").slice(0, 500);
   if (!isInputFailure({ code: ran.code, stderr })) {
     const malformed = await findMalformedPage(file).catch(() => undefined);
-    if (malformed !== undefined) return malformed;
+    if (malformed !== undefined) return { damage: malformed };
     throw new Error(`${file} could not be checked: etcdutl ended with ${ran.code}: ${output}`);
   }
-  return output === "" ? `etcdutl ended with ${ran.code}` : output;
+  return { damage: output === "" ? `etcdutl ended with ${ran.code}` : output };
 }
 
 /**

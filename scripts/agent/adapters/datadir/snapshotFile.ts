@@ -1,7 +1,7 @@
 /** Checks and completes snapshot files: a database, followed by the SHA-256 that etcd sends with it. */
 
 import { createReadStream } from "node:fs";
-import { open, stat } from "node:fs/promises";
+import { open, stat, truncate } from "node:fs/promises";
 import { buffer } from "node:stream/consumers";
 
 import { startFileHash } from "../os/files.ts";
@@ -48,18 +48,23 @@ export async function appendSnapshotHash(database: string): Promise<string> {
  * defragmented. Throws MalformedDatabase before it changes anything.
  */
 export async function eraseFreePages(snapshot: string): Promise<string> {
-  const ranges = await BboltReader.with(snapshot, (bolt) => bolt.listFreeRanges());
+  await zeroFreePages(snapshot);
+  await truncate(snapshot, (await stat(snapshot)).size - snapshotHashBytes);
+  return appendSnapshotHash(snapshot);
+}
+
+/** Like `eraseFreePages`, but leaves the end of the file as it is. */
+export async function zeroFreePages(database: string): Promise<void> {
+  const ranges = await BboltReader.with(database, (bolt) => bolt.listFreeRanges());
   const zeros = Buffer.alloc(2 ** 20);
-  const file = await open(snapshot, "r+");
+  const file = await open(database, "r+");
   try {
     for (const { start, end } of ranges) {
       for (let at = start; at < end;) {
         at += (await file.write(zeros, 0, Math.min(zeros.length, end - at), at)).bytesWritten;
       }
     }
-    await file.truncate((await file.stat()).size - snapshotHashBytes);
   } finally {
     await file.close();
   }
-  return appendSnapshotHash(snapshot);
 }
