@@ -15,10 +15,29 @@ export interface Retention {
   readonly intervalMs: number;
 }
 
-/** The revision that was the newest at the machine's uptime `at`, in milliseconds. */
-export interface RevisionSample {
+/** The revision that was the newest when the history's clock showed `at`. */
+interface RevisionSample {
   readonly revision: bigint;
   readonly at: number;
+}
+
+/** A member's revision at a moment of its machine's uptime. */
+interface RevisionObservation {
+  readonly revision: bigint;
+  readonly clusterId: string;
+  readonly bootId: string;
+  readonly uptimeMs: number;
+}
+
+/** The samples of one member, which outlast its machines, and the last observation. */
+export interface RevisionHistory extends Omit<RevisionObservation, "revision"> {
+  /**
+   * The uptime of the member's machines, added up. It never runs ahead of the real time, whatever
+   * the wall clock does, and stands still from the last observation of one boot to the first of the
+   * next.
+   */
+  readonly clockMs: number;
+  readonly samples: readonly RevisionSample[];
 }
 
 /** Reads the retention from the desired state; undefined with `compaction: off`. */
@@ -44,7 +63,7 @@ function computeExpiryMs({ durationMs, intervalMs }: Retention, isLeader: boolea
 }
 
 /** Keeps one sample for each interval, back to the newest that has expired for a follower. */
-export function addRevisionSample(
+function addRevisionSample(
   samples: readonly RevisionSample[],
   now: RevisionSample,
   retention: Retention,
@@ -56,15 +75,27 @@ export function addRevisionSample(
   return isSampleDue ? [...kept, now] : kept;
 }
 
+/** A restore changes the cluster's id, and begins a new history: its revisions are other writes. */
+export function extendRevisionHistory(
+  history: RevisionHistory | undefined,
+  { revision, ...now }: RevisionObservation,
+  retention: Retention,
+): RevisionHistory {
+  const before = history?.clusterId === now.clusterId ? history : undefined;
+  const elapsedMs = before?.bootId === now.bootId ? now.uptimeMs - before.uptimeMs : 0;
+  const clockMs = (before?.clockMs ?? 0) + Math.max(elapsedMs, 0);
+  const samples = addRevisionSample(before?.samples ?? [], { revision, at: clockMs }, retention);
+  return { ...now, clockMs, samples };
+}
+
 /** The revision up to which a member compacts now; undefined while all history is retained. */
 export function findExpiredRevision(
-  samples: readonly RevisionSample[],
-  nowMs: number,
+  { samples, clockMs }: RevisionHistory,
   retention: Retention,
   isLeader: boolean,
 ): bigint | undefined {
   const expiryMs = computeExpiryMs(retention, isLeader);
-  const sample = samples.findLast(({ at }) => nowMs - at >= expiryMs);
+  const sample = samples.findLast(({ at }) => clockMs - at >= expiryMs);
   if (sample === undefined || sample.revision <= retention.revisions) return undefined;
   return sample.revision - retention.revisions;
 }

@@ -24,7 +24,8 @@ const freeSpaceReportTimingMs = { every: 4000, valid: 20_000 } as const;
 async function measureSpareBytes(): Promise<number> {
   const { bavail, bsize } = await statfs(paths.mount);
   const names = await readdir(paths.upkeep).catch(() => []);
-  const isBusy = names.some((name) => !name.endsWith(".json"));
+  // The temporary copy of a small file has a suffix after ".json".
+  const isBusy = names.some((name) => !name.includes(".json"));
   return Math.max(0, bavail * bsize - (isBusy ? 512 : 64) * 2 ** 20);
 }
 

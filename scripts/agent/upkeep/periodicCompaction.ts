@@ -1,5 +1,6 @@
 /** Compacts revisions whose retention has ended, as cluster/retention.ts decides. */
 
+import { readFile } from "node:fs/promises";
 import { uptime } from "node:os";
 import { z } from "zod";
 
@@ -7,30 +8,47 @@ import type { EtcdEndpoint } from "../adapters/etcd/client.ts";
 import { readCompactionState } from "../adapters/etcd/metrics.ts";
 import { loadCachedApprovedState, type Machine } from "../adapters/machine/desiredState.ts";
 import { writeFileDurably } from "../adapters/os/files.ts";
-import { logLine } from "../adapters/os/log.ts";
+import { describeError, logLine } from "../adapters/os/log.ts";
 import { paths } from "../adapters/os/paths.ts";
 import type { MemberStatus } from "../cluster/memberList.ts";
 import {
-  addRevisionSample,
+  extendRevisionHistory,
   findExpiredRevision,
   parseRetention,
-  type RevisionSample,
+  type Retention,
+  type RevisionHistory,
 } from "../cluster/retention.ts";
 import { hasCorruptAlarm } from "../decisions/consistency/alarms.ts";
 import { findSafeRevision } from "./safeCompaction.ts";
 import { readStateFile } from "./upkeepState.ts";
 
-const samplesSchema = z.array(z.object({ revision: z.coerce.bigint(), at: z.number() }));
+/** A reboot takes up to this much from the age of the samples. */
+const saveEveryMs = 60_000;
 
-/** Saves the samples, so that a restart of the agent does not begin the retention anew. */
-async function saveSamples(samples: readonly RevisionSample[]): Promise<void> {
-  const saved = samples.map(({ revision, at }) => ({ revision: String(revision), at }));
-  await writeFileDurably(paths.revisionSamples, `${JSON.stringify(saved)}\n`, { mode: 0o644 });
+const historySchema = z
+  .object({
+    clusterId: z.string(),
+    bootId: z.string(),
+    uptimeMs: z.number(),
+    clockMs: z.number(),
+    samples: z.array(z.object({ revision: z.coerce.bigint(), at: z.number() })),
+  })
+  .optional();
+
+/** A failure is only logged, because a member whose volume is full has to go on compacting. */
+async function saveHistory(history: RevisionHistory): Promise<void> {
+  const samples = history.samples.map(({ revision, at }) => ({ revision: String(revision), at }));
+  try {
+    await writeFileDurably(paths.revisionSamples, `${JSON.stringify({ ...history, samples })}\n`);
+  } catch (error) {
+    logLine(`cannot save the ages of the revisions: ${describeError(error)}`);
+  }
 }
 
 export class PeriodicCompactor {
   readonly #machine: Machine;
-  #samples: readonly RevisionSample[] | undefined;
+  #history: RevisionHistory | undefined;
+  #savedAtUptimeMs = -Infinity;
   #handledRevision: bigint | undefined;
 
   constructor(machine: Machine) {
@@ -39,16 +57,13 @@ export class PeriodicCompactor {
 
   /** Takes note of this member's revision, and compacts if a retention has ended. */
   async round(etcd: EtcdEndpoint, status: MemberStatus): Promise<void> {
-    const { id, leader, isLearner, revision } = status;
+    const { id, leader, isLearner } = status;
     const { config } = await loadCachedApprovedState(this.#machine);
     const retention = parseRetention(config.etcd.environment);
     if (retention === undefined) return;
-    const at = 1000 * uptime();
-    const before = this.#samples ?? (await readStateFile(paths.revisionSamples, samplesSchema, []));
-    this.#samples = addRevisionSample(before, { revision, at }, retention);
-    if (this.#samples.at(-1) !== before.at(-1)) await saveSamples(this.#samples);
+    const history = await this.#recordRevision(status, retention);
 
-    const expired = findExpiredRevision(this.#samples, at, retention, leader === id);
+    const expired = findExpiredRevision(history, retention, leader === id);
     if (expired === undefined || expired === this.#handledRevision) return;
     if (leader === undefined || isLearner) return;
     // etcd refuses a compaction under this alarm, which stays for good after `migrate out`.
@@ -61,5 +76,22 @@ export class PeriodicCompactor {
       logLine(`compacting up to revision ${safe}, whose retention has ended`);
     }
     this.#handledRevision = expired;
+  }
+
+  async #recordRevision(
+    { revision, clusterId }: MemberStatus,
+    retention: Retention,
+  ): Promise<RevisionHistory> {
+    const before =
+      this.#history ?? (await readStateFile(paths.revisionSamples, historySchema, undefined));
+    const bootId = this.#history?.bootId ?? (await readFile(paths.bootId, "utf8")).trim();
+    const uptimeMs = Math.round(1000 * uptime());
+    const now = { revision, clusterId, bootId, uptimeMs };
+    this.#history = extendRevisionHistory(before, now, retention);
+    if (uptimeMs - this.#savedAtUptimeMs >= saveEveryMs) {
+      this.#savedAtUptimeMs = uptimeMs;
+      await saveHistory(this.#history);
+    }
+    return this.#history;
   }
 }

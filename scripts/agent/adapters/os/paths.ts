@@ -202,6 +202,8 @@ export const paths = {
   unprovenBackups: `${agentRootFolder}${dataVolumeMountPoint}/upkeep/unproven.json`,
   /** When this member's drills last proved a backup, and last failed. */
   drillTimes: `${agentRootFolder}${dataVolumeMountPoint}/upkeep/drills.json`,
+  /** Which revision was the newest when, for compacting at the end of its retention. */
+  revisionSamples: `${agentRootFolder}${dataVolumeMountPoint}/upkeep/revision-samples.json`,
   /** How far this member is with the check of its generation's source. */
   sourceCheck: `${agentRootFolder}${dataVolumeMountPoint}/upkeep/source-check.json`,
   /** Exists while the data is not known to enforce access control, and contains the reason. */
@@ -227,8 +229,6 @@ export const paths = {
   upkeepState: `${agentRootFolder}/run/etcd-cluster/upkeep.json`,
   /** How the last NOSPACE alarm was cleared, or why it stays, for `status`. */
   noSpaceState: `${agentRootFolder}/run/etcd-cluster/no-space.json`,
-  /** Which revision was the newest when, for compacting at the end of its retention. */
-  revisionSamples: `${agentRootFolder}/run/etcd-cluster/revision-samples.json`,
   /** etcd's own folder; its write-ahead log distinguishes data from a blank disk. */
   writeAheadLog: `${agentRootFolder}${etcdDataDirectory}/member/wal`,
   /** The database, with the entries that etcd has applied. */

@@ -1,11 +1,12 @@
 /** Tests when the agents compact, and that followers leave it to a leader whose agent works. */
 
 import {
-  addRevisionSample,
+  extendRevisionHistory,
   findExpiredRevision,
   parseRetention,
-  type RevisionSample,
+  type RevisionHistory,
 } from "../../../../scripts/agent/cluster/retention.ts";
+import { Random } from "../../../model/random.ts";
 
 const minuteMs = 60_000;
 
@@ -19,10 +20,12 @@ function* runRounds(
 ) {
   const retention = parseRetention(environment);
   if (retention === undefined) throw new Error("compaction is off");
-  let samples: readonly RevisionSample[] = [];
+  let history: RevisionHistory | undefined;
   for (let at = fromMs; at <= untilMs; at += roundMs) {
-    samples = addRevisionSample(samples, { revision: BigInt(at + 1), at }, retention);
-    yield { at, samples, expired: findExpiredRevision(samples, at, retention, isLeader) };
+    const now = { revision: BigInt(at + 1), clusterId: "c", bootId: "b", uptimeMs: at };
+    history = extendRevisionHistory(history, now, retention);
+    const expired = findExpiredRevision(history, retention, isLeader);
+    yield { at, samples: history.samples, expired };
   }
 }
 
@@ -80,5 +83,54 @@ it.each([1, 7, 60, 61, 90, 1440])(
     );
     expect(wrong).toEqual([]);
     expect(follower.at(-1)?.expired).toBeDefined();
+  },
+);
+
+/**
+ * Runs three members for a year, in hourly rounds, beside a writer whose revision is the
+ * minute. Every `rebootHours` on average, a member misses a round and comes back on a machine with
+ * any uptime. The lead moves about daily, and a member loses its volume every 100 days.
+ */
+function simulateYear(retentionMinutes: number, rebootHours: number) {
+  const retention = parseRetention(byMinutes(retentionMinutes));
+  if (retention === undefined) throw new Error("compaction is off");
+  const random = new Random(1);
+  const members = [0, 1, 2].map(() => ({
+    bootedAt: 0,
+    bootId: "first",
+    history: undefined as RevisionHistory | undefined,
+  }));
+  const result = { leastKept: Infinity, mostKept: 0, mostSamples: 0 };
+  let leader = 0;
+  let compacted = 0;
+  for (let minute = 60; minute <= 365 * 1440; minute += 60) {
+    if (random.int(24) === 0) leader = random.int(3);
+    for (const [index, member] of members.entries()) {
+      if (minute === (index + 1) * 100 * 1440) member.history = undefined;
+      if (random.int(rebootHours) === 0) {
+        Object.assign(member, { bootId: `${minute}`, bootedAt: minute - random.int(100_000) });
+        continue;
+      }
+      const uptimeMs = (minute - member.bootedAt) * minuteMs;
+      const now = { revision: BigInt(minute), clusterId: "c", bootId: member.bootId, uptimeMs };
+      member.history = extendRevisionHistory(member.history, now, retention);
+      const expired = findExpiredRevision(member.history, retention, index === leader);
+      compacted = Math.max(compacted, Number(expired ?? 0n));
+      result.mostSamples = Math.max(result.mostSamples, member.history.samples.length);
+    }
+    if (compacted > 0) result.leastKept = Math.min(result.leastKept, minute - compacted);
+    result.mostKept = Math.max(result.mostKept, minute - compacted);
+  }
+  return result;
+}
+
+it.each([
+  { minutes: 60, rebootHours: 168, leastKept: 60, mostKept: 180, mostSamples: 4 },
+  { minutes: 10_080, rebootHours: 24, leastKept: 10_200, mostKept: 11_700, mostSamples: 171 },
+  { minutes: 43_200, rebootHours: 168, leastKept: 43_200, mostKept: 43_800, mostSamples: 723 },
+])(
+  "a year with a retention of $minutes minutes and a reboot every $rebootHours hours keeps $leastKept to $mostKept minutes",
+  ({ minutes, rebootHours, ...expected }) => {
+    expect(simulateYear(minutes, rebootHours)).toEqual(expected);
   },
 );
