@@ -8,13 +8,10 @@ import { readFile, rm } from "node:fs/promises";
 import { z } from "zod";
 
 import type { MemberConfig } from "../../../components/contract/stored/memberConfig.ts";
-import { queryAuthStatus, withEtcdClient } from "../adapters/etcd/client.ts";
 import { disconnectClientsOrThrow } from "../adapters/etcd/connections.ts";
-import { readAuthRevision } from "../adapters/etcd/metrics.ts";
 import type { Machine } from "../adapters/machine/desiredState.ts";
 import { recordEvent } from "../adapters/machine/eventSpool.ts";
 import { parseRevocationList } from "../adapters/machine/revocationList.ts";
-import { loadCachedWantedAccess } from "../adapters/machine/wantedState.ts";
 import { readFileIfExists, writeFileDurably } from "../adapters/os/files.ts";
 import { logLine } from "../adapters/os/log.ts";
 import { paths } from "../adapters/os/paths.ts";
@@ -22,14 +19,11 @@ import { EtcdServiceWatch } from "../adapters/os/systemd.ts";
 import {
   describeAccessLoss,
   enforcedPermissionsSchema,
-  resolvePermissions,
   type EnforcedPermissions,
 } from "../decisions/upkeep/accessLoss.ts";
-import { readAuthState } from "../upkeep/accessControl.ts";
 import { readRoster } from "../upkeep/quotaUsage.ts";
 import { readStateFile } from "../upkeep/upkeepState.ts";
-
-const etcdCallTimeoutMs = 5000;
+import { lookAtAccess } from "./accessLook.ts";
 
 const serialsSchema = z.array(z.string()).optional();
 const permissionsSchema = enforcedPermissionsSchema.optional();
@@ -44,42 +38,19 @@ export async function watchAccess(
 ): Promise<EnforcedPermissions | undefined> {
   const before = await readStateFile(paths.enforcedPermissions, permissionsSchema, undefined);
   // A revocation must not wait for the permissions, which need a quorum.
-  const [read] = await Promise.allSettled([readPermissions(machine, config, before)]);
+  const [read] = await Promise.allSettled([lookAtAccess(machine, config, before)]);
   const now = read.status === "fulfilled" ? read.value : before;
   const serials = parseRevocationList(await readFile(paths.pkiFiles.revoked));
   const known = new Set(
     (await readStateFile(paths.enforcedRevocations, serialsSchema, undefined)) ?? serials,
   );
-  let loss = before && now && now !== before ? describeAccessLoss(before, now) : undefined;
+  let loss = before && now && describeAccessLoss(before, now);
   if (serials.some((serial) => !known.has(serial))) loss = "a certificate was revoked";
   if (loss !== undefined) await endOpenConnections(machine, config, loss);
   await writeFileDurably(paths.enforcedRevocations, JSON.stringify(serials));
   if (now !== before) await writeFileDurably(paths.enforcedPermissions, JSON.stringify(now));
   if (read.status === "rejected") throw read.reason;
   return now;
-}
-
-/**
- * Reads what this member's etcd enforces; returns `before` if that is unchanged, or is changing now.
- * Each auth call is an entry in raft's log, which costs an upload, so none is made without a reason.
- */
-async function readPermissions(
-  machine: Machine,
-  config: MemberConfig,
-  before: EnforcedPermissions | undefined,
-): Promise<EnforcedPermissions | undefined> {
-  if (typeof before === "object") {
-    if ((await readAuthRevision(config.address)) === before.revision) return before;
-  } else if (!(await loadCachedWantedAccess(machine, config)).enabled) {
-    return "off";
-  }
-  return withEtcdClient(config.address, etcdCallTimeoutMs, async ({ access }) => {
-    const { enabled, revision } = await queryAuthStatus(access);
-    if (!enabled) return "off";
-    const state = await readAuthState(access, enabled);
-    const isStable = (await queryAuthStatus(access)).revision === revision;
-    return isStable ? resolvePermissions(state, revision) : before;
-  });
 }
 
 /** After a failure, `status` names the restart, until a later attempt or that restart has helped. */

@@ -6,11 +6,11 @@
 import { z } from "zod";
 
 import { EtcdEndpoint, readAgentTls } from "../adapters/etcd/client.ts";
+import { searchEtcdJournal } from "../adapters/machine/etcdJournal.ts";
 import { spoolEvent } from "../adapters/machine/eventSpool.ts";
 import { readFileIfExists, writeFileDurably } from "../adapters/os/files.ts";
 import { createDedupingLogger, describeError } from "../adapters/os/log.ts";
 import { paths } from "../adapters/os/paths.ts";
-import { ProgramFailed, runProgram } from "../adapters/os/process.ts";
 import { readVolumeMarker } from "../adapters/volume/filesystem.ts";
 import {
   addLeaderChange,
@@ -67,24 +67,8 @@ export function connectLeaderSources(readSelf: () => Promise<{ address: string }
       const { members } = await call((etcd) => etcd.memberList({ linearizable: false }));
       return Object.fromEntries(members.flatMap(({ id, name }) => (name ? [[id, name]] : [])));
     },
-    readRaftLines,
+    readRaftLines: (since) => searchEtcdJournal(raftLinePrefix, since),
   };
-}
-
-async function readRaftLines(since: number): Promise<string[]> {
-  const ran = await runProgram("journalctl", [
-    "--boot",
-    "--quiet",
-    "--all",
-    "--output=cat",
-    "_SYSTEMD_UNIT=etcd.service",
-    `--since=@${Math.floor(since / 1000)}`,
-    `--grep=${raftLinePrefix}`,
-  ]);
-  // With --grep, journalctl ends with 1 if no line matches.
-  if (ran.code !== 0 && (ran.code !== 1 || ran.stderr !== ""))
-    throw new ProgramFailed("journalctl", ran);
-  return ran.stdout.split("\n");
 }
 
 /**

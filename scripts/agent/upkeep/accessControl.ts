@@ -9,7 +9,7 @@ import {
 } from "../../../components/contract/access/accessControl.ts";
 import { deriveGatewayLogin } from "../../../components/contract/access/gatewayLogin.ts";
 import { readPrivateKeyParameter } from "../adapters/aws/parameterStore.ts";
-import { queryAuthStatus, type AuthCalls } from "../adapters/etcd/client.ts";
+import { isDuplicateRole, queryAuthStatus, type AuthCalls } from "../adapters/etcd/client.ts";
 import { loadCachedApprovedState, type Machine } from "../adapters/machine/desiredState.ts";
 import { fetchWantedStateJson, loadCachedWantedAccess } from "../adapters/machine/wantedState.ts";
 import { describeError } from "../adapters/os/log.ts";
@@ -26,8 +26,10 @@ import type {
 import {
   batchAuthActions,
   deriveMarkerRole,
+  markerRolePrefix,
   planAuthSync,
   predictAuthRevision,
+  wasOffRole,
   type AuthSyncPlan,
   type GatewayLogin,
 } from "../decisions/upkeep/accessReset.ts";
@@ -107,6 +109,20 @@ export async function syncUsersAndRoles(calls: AuthCalls, goal: AuthGoal): Promi
     throw new Error("a client changed etcd's users while they were being replaced");
   if (marker === "add") await calls.auth.roleAdd({ name: markerRole }, calls.bounded());
   return actions.map(formatAuthAction);
+}
+
+/**
+ * Has the leader's agent reset the users, after access control was certainly off. Without the marker
+ * role there is nothing to do: an agent has turned it off, or the users are not trusted anyway.
+ */
+export async function voidMarkerRole({ auth, bounded }: AuthCalls): Promise<void> {
+  // With one deadline for both calls, an agent that stalls cannot void the marker of a later reset.
+  const deadline = bounded();
+  const { roles } = await auth.roleList(deadline);
+  if (!roles.some((role) => role.startsWith(markerRolePrefix))) return;
+  await auth.roleAdd({ name: wasOffRole }, deadline).catch((error: unknown) => {
+    if (!isDuplicateRole(error)) throw error;
+  });
 }
 
 /** A member that has missed a change, and cannot reach the bucket, must not open the cluster. */

@@ -11,6 +11,7 @@ import { noop } from "cockatiel";
 import {
   Etcd3,
   EtcdPermissionDeniedError,
+  EtcdRoleExistsError,
   EtcdUserNotFoundError,
   type ICallable,
   type ICompare,
@@ -40,6 +41,8 @@ export const accessDeniedMessage =
 /** etcd answers an administrative call with "user not found" if the agent's user was deleted. */
 export const isAccessDenied = (error: unknown): boolean =>
   error instanceof EtcdPermissionDeniedError || error instanceof EtcdUserNotFoundError;
+
+export const isDuplicateRole = (error: unknown): boolean => error instanceof EtcdRoleExistsError;
 
 export interface ClientTls {
   readonly ca: Buffer;

@@ -63,6 +63,12 @@ export function deriveMarkerRole(clusterUid: string): string {
   return `${markerRolePrefix}${digest.slice(0, 32)}`;
 }
 
+/**
+ * An empty role that any agent adds when it is certain that access control was off while the marker
+ * role existed. It tells the leader's agent, whichever that is by then, and goes with the reset.
+ */
+export const wasOffRole = `${markerRolePrefix}was-off`;
+
 export function planAuthSync(
   facts: EtcdAuthState,
   desired: AccessControlConfig,
@@ -76,12 +82,17 @@ export function planAuthSync(
     users: [...desired.users, ...more],
   });
   // Data that an older agent stored has no marker role, and keeps its users.
-  const isTrusted = facts.enabled && (isMarked || unenforced !== "wasOff");
+  const isMarkerMissing = !isMarked && unenforced === "wasOff";
+  // A reset turns access control off, so it waits until this member blocks clients.
+  const isMarkerVoid = facts.roles.has(wasOffRole) && unenforced !== undefined;
+  const isTrusted = facts.enabled && !isMarkerMissing && !isMarkerVoid;
   if (desired.enabled && !isTrusted) {
     const actions = planAuthReset(facts, withLogins(logins ?? []), ownUser);
     return { isReset: true, actions, marker: "add" };
   }
-  const roles = new Map([...facts.roles].filter(([role]) => role !== markerRole));
+  const roles = new Map(
+    [...facts.roles].filter(([role]) => ![markerRole, wasOffRole].includes(role)),
+  );
   const actions = planAuthActions(
     { ...facts, roles },
     withLogins(logins ?? listExistingLogins(facts, desired)),

@@ -187,6 +187,17 @@ it("turned off by hand: the agent blocks clients, says so, and admits them witho
   assert.ok(!(await listUsers()).includes("lea"));
 });
 
+it("a disable that only a follower's agent has seen resets the users, though a client has ended it", async () => {
+  await verifyAll();
+  await cluster.etcdctl(leader, "auth", "disable");
+  await cluster.etcdctlAs("app", "user", "add", "eve", "--no-password");
+  assert.match((await verify(follower, 5)).stderr, /has yet to turn access control on/);
+  await cluster.etcdctlAs("app", "auth", "enable");
+  await verifyAll();
+  assert.ok(!(await listUsers()).includes("eve"));
+  assert.equal(listRules(), usualRules);
+});
+
 it("a reset that a client disturbs is not trusted, and is repeated", async () => {
   cluster.publish({ enabled: false, users });
   await verifyAll();

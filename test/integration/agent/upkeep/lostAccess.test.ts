@@ -109,6 +109,16 @@ const steps: [name: string, staysOpen: boolean, change: () => unknown][] = [
       await restartAgent();
     },
   ],
+  [
+    "a disable while the agent was stopped",
+    false,
+    async () => {
+      await agent?.stop();
+      await cluster.etcdctl("m1", "auth", "disable");
+      await cluster.etcdctl("m1", "auth", "enable");
+      await restartAgent();
+    },
+  ],
 ];
 
 revoke("01", "02");

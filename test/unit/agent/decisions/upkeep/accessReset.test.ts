@@ -5,6 +5,7 @@ import {
   batchAuthActions,
   deriveMarkerRole,
   planAuthSync,
+  wasOffRole,
 } from "../../../../../scripts/agent/decisions/upkeep/accessReset.ts";
 
 const markerRole = deriveMarkerRole("9d5b1c1e-7c0a-4a57-9a57-0d6f0f6d1a11");
@@ -19,6 +20,19 @@ const buildState = (enabled: boolean, users: Record<string, string[]>, ...roles:
 
 test("the marker role keeps its name, which backups contain", () => {
   expect(markerRole).toBe("etcd-cluster:~ebb8e75f244daf0b26539b3de7a1dfb3");
+});
+
+test.each([
+  [undefined, false],
+  ["wasOff", true],
+  ["newData", true],
+] as const)("a noted disable waits until the member blocks clients: %s", (unenforced, isReset) => {
+  const facts = buildState(true, {}, markerRole, wasOffRole);
+  const plan = planAuthSync(facts, on, { ...context, unenforced });
+  expect(plan.isReset).toBe(isReset);
+  expect(plan.actions.filter(({ kind }) => kind === "deleteRole")).toEqual(
+    (isReset ? [markerRole, wasOffRole] : []).map((role) => ({ kind: "deleteRole", role })),
+  );
 });
 
 test.each([
