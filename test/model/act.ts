@@ -61,6 +61,9 @@ export function buildActionContext(
       config: {
         member,
         address,
+        access: { enabled: false },
+        recovery: {},
+        backup: {},
         etcd: { environment: {} },
         artifacts: { etcd: { version: "3.7.3" } },
       },

@@ -20,6 +20,7 @@ import { explainMkfsRefusal, type ClusterRecord } from "../cluster/record.ts";
 import { nextGeneration, type NextGenerationSource } from "../cluster/recordChanges.ts";
 import type { GenerationSource } from "../decisions/facts.ts";
 import { describeRecoveryLoss } from "../decisions/recovery/lossNotices.ts";
+import { offersRaisedLog } from "../decisions/recovery/raisedLog.ts";
 import { updateClusterRecord, type ActionContext } from "./context.ts";
 import { confirmEarlySource } from "./earlySource.ts";
 import { queryMayRaiseLog } from "./raisedLog.ts";
@@ -131,7 +132,9 @@ async function prepareGenerationSource(
   await stopEtcd();
   // Every etcd has stopped, so the bump can be fixed now, and the test restore can be the real one.
   const now = Date.now();
-  const raisesLog = await queryMayRaiseLog(context.machine.bucket, record, roll.attestations);
+  const raisesLog =
+    offersRaisedLog(context.desired.config) &&
+    (await queryMayRaiseLog(context.machine.bucket, record, roll.attestations));
   const evidence = { ...roll, raisesLog };
   const planRestore: SourceContext["planRestore"] = (verified) => {
     const bumped = addRevisionBump(verified, record, evidence, now);

@@ -28,6 +28,7 @@ import {
   type Outputs,
   type Row,
 } from "./patroni/machines.ts";
+import { testRestores } from "./patroni/restores.ts";
 import { Writer, type SshSession } from "./patroni/writer.ts";
 
 /**
@@ -321,6 +322,7 @@ const testFailover: Body = async (stack, context) => {
   await storeLosesItsLeader(stack, outputs, context);
   await assertClustersIsolated(outputs);
   await primaryDies(outputs, context);
+  await testRestores(stack, outputs, context);
 };
 
 example("patroni", testFailover, {

@@ -108,12 +108,12 @@ await forEachMinor((version, programs) => {
   });
 });
 
-/** Has access control only while it attests, because its stubs cannot block clients. */
+/** Has access control only until it restores, because its stubs cannot block clients. */
 class OfferingMachine extends AgentMachine {
-  hasAttested = false;
+  isRestoring = false;
 
   override config(): MemberConfig {
-    return { ...super.config(), access: { enabled: !this.hasAttested, users: [] } };
+    return { ...super.config(), access: { enabled: !this.isRestoring, users: [] } };
   }
 }
 
@@ -137,8 +137,8 @@ for (const [title, LastMachine, isRaised] of [
       (Machine, place) => new Machine(folder, `m${place + 1}`, s3.client, etcd.programs),
     );
     for (const machine of machines) assert.equal((await machine.round()).kind, "attest");
-    for (const machine of machines) Object.assign(machine, { hasAttested: true });
     assert.equal((await machines[0]?.round())?.kind, "propose");
+    for (const machine of machines) Object.assign(machine, { isRestoring: true });
 
     for (const machine of machines.slice(0, 2)) {
       assert.equal((await machine.round()).kind, "restore");
