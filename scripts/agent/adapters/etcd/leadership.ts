@@ -15,7 +15,7 @@ export interface LeaderMove {
 
 /**
  * Asks the leader to hand over, and records why as an event. Returns the event's text. Each move
- * restarts every lease with its full TTL, so a caller must not repeat it without a limit.
+ * prolongs every lease by up to five minutes, so a caller must not repeat it without a limit.
  */
 export async function moveLeadership(
   leader: Pick<EtcdEndpoint, "moveLeader">,

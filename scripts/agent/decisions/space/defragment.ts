@@ -25,7 +25,7 @@ const hourMs = 3_600_000;
 /** Space counts as free for good after this long, which outlasts the pause of a daily job. */
 const minFreeMs = 26 * hourMs;
 
-/** A leader hands over only after leading for this long, because its successor restarts all leases. */
+/** A leader hands over only after leading for this long, because its successor prolongs all leases. */
 const minLeadMs = 24 * hourMs;
 
 const defragRetryMs = hourMs;
