@@ -131,8 +131,18 @@ groups:
           cluster: "etcd"
         annotations:
           summary: "Within the last hour the cluster repaired itself in a way that may have lost acknowledged writes: it recovered from a lost majority, or a member gave up data that differed from the others'. Or keys have vanished, or values are damaged."
-          description: "After a recovery, restart clients that cache without watching, such as Vault, at once: until then they may serve what was lost, and lose the writes that they acknowledge. Tell the owners of all clients to check their last writes; watches have ended, and revisions have jumped. For a week, `etcd-cluster status` says what happened, from which copy, and what may be missing. The alarm clears after an hour. After a member differed, follow docs/runbooks/members.md#find-the-writes-that-a-diverged-member-had. For vanished keys, follow docs/runbooks/restore.md#keys-have-vanished. Run `status` again some minutes after a recovery: for damaged values, follow docs/runbooks/restore.md#values-are-damaged."
+          description: "After a recovery, restart clients that cache without watching, such as Vault, at once: until then they may serve what was lost, and lose the writes that they acknowledge. Tell the owners of all clients to check their last writes; watches have ended, and revisions have jumped. For a week, `etcd-cluster status` says what happened, from which copy, and what may be missing. The alarm clears after an hour. After a member differed, follow docs/runbooks/members.md#find-the-writes-that-a-diverged-member-had. For vanished keys, follow docs/runbooks/restore.md#keys-have-vanished. Damaged values also raise `values-damaged`."
           runbook: "docs/operations.md#possible-data-loss"
+      - alert: EtcdValuesDamaged
+        expr: "max(etcdcluster_values_damaged_maximum{cluster=\"etcd\",member=\"\"}) > 0"
+        for: 1m
+        labels:
+          severity: critical
+          cluster: "etcd"
+        annotations:
+          summary: "The cluster was restored from one member's data, and that had values which the backups and the log archive contradict. Every member serves them."
+          description: "Follow docs/runbooks/restore.md#values-are-damaged. The alarm clears after an hour, whether or not the values are repaired, and `etcd-cluster status` tells of them for a week."
+          runbook: "docs/operations.md#values-damaged"
       - alert: EtcdNoHealthyTarget
         expr: "max(aws_networkelb_healthy_host_count_maximum{load_balancer=~\"net/etcd/.+\"}) < 1"
         for: 5m

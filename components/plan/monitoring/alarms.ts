@@ -12,7 +12,13 @@ import {
   type AlarmDefinition,
   secondsPerMinute,
 } from "./alarm.ts";
-import { dataLossAlarm, defineDiskAlarms, defineBackupAlarms, memoryAlarm } from "./dataAlarms.ts";
+import {
+  damagedValuesAlarm,
+  dataLossAlarm,
+  defineDiskAlarms,
+  defineBackupAlarms,
+  memoryAlarm,
+} from "./dataAlarms.ts";
 
 export function defineAlarms(settings: AlarmSettings): AlarmDefinition[] {
   return [
@@ -20,6 +26,7 @@ export function defineAlarms(settings: AlarmSettings): AlarmDefinition[] {
     ...defineMemberAlarms(settings),
     resourceLossAlarm,
     dataLossAlarm,
+    damagedValuesAlarm,
     ...(settings.loadBalancer ? [defineBalancerAlarm(settings)] : []),
     ...(settings.bastion.create ? [bastionAlarm] : []),
     memoryAlarm,

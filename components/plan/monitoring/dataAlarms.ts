@@ -18,8 +18,26 @@ export const dataLossAlarm: AlarmDefinition = {
   meaning:
     "Within the last hour the cluster repaired itself in a way that may have lost acknowledged writes: it recovered from a lost majority, or a member gave up data that differed from the others'. Or keys have vanished, or values are damaged.",
   action:
-    "After a recovery, restart clients that cache without watching, such as Vault, at once: until then they may serve what was lost, and lose the writes that they acknowledge. Tell the owners of all clients to check their last writes; watches have ended, and revisions have jumped. For a week, `etcd-cluster status` says what happened, from which copy, and what may be missing. The alarm clears after an hour. After a member differed, follow docs/runbooks/members.md#find-the-writes-that-a-diverged-member-had. For vanished keys, follow docs/runbooks/restore.md#keys-have-vanished. Run `status` again some minutes after a recovery: for damaged values, follow docs/runbooks/restore.md#values-are-damaged.",
+    "After a recovery, restart clients that cache without watching, such as Vault, at once: until then they may serve what was lost, and lose the writes that they acknowledge. Tell the owners of all clients to check their last writes; watches have ended, and revisions have jumped. For a week, `etcd-cluster status` says what happened, from which copy, and what may be missing. The alarm clears after an hour. After a member differed, follow docs/runbooks/members.md#find-the-writes-that-a-diverged-member-had. For vanished keys, follow docs/runbooks/restore.md#keys-have-vanished. Damaged values also raise `values-damaged`.",
   metric: "possibleDataLoss",
+  scope: "cluster",
+  statistic: "Maximum",
+  comparison: ">",
+  threshold: 0,
+  unit: "no or yes",
+  periodSeconds: secondsPerMinute,
+  periods: 1,
+};
+
+/** An alarm of its own, because the recovery before it has raised `possible-data-loss` already. */
+export const damagedValuesAlarm: AlarmDefinition = {
+  key: "values-damaged",
+  severity: AlarmSeverity.critical,
+  meaning:
+    "The cluster was restored from one member's data, and that had values which the backups and the log archive contradict. Every member serves them.",
+  action:
+    "Follow docs/runbooks/restore.md#values-are-damaged. The alarm clears after an hour, whether or not the values are repaired, and `etcd-cluster status` tells of them for a week.",
+  metric: "valuesDamaged",
   scope: "cluster",
   statistic: "Maximum",
   comparison: ">",

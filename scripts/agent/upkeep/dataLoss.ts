@@ -75,3 +75,11 @@ export function hasRecentDataLoss(
   if (times.some((at) => isLossRecent(at, now, lossNoticeLifetimeMs.alarm))) return true;
   return listedFor === undefined ? undefined : false;
 }
+
+/** Whether this machine has found damaged values in the last hour. Never throws. */
+export async function hasFoundDamagedValues(now: number): Promise<boolean> {
+  return (await listKeptLossNotices()).some(
+    ({ id }) =>
+      id.hasDamagedValues === true && isLossRecent(id.at, now, lossNoticeLifetimeMs.alarm),
+  );
+}

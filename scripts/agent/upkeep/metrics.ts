@@ -75,6 +75,8 @@ export interface MemberMetricValues {
   readonly distrusted: Readonly<Record<string, boolean>>;
   /** Whether an automatic step of the last hour may have lost writes. */
   readonly possibleDataLoss?: boolean | undefined;
+  /** Whether this member has found damaged values in the last hour. */
+  readonly valuesDamaged?: boolean;
   /** The recent peak; absent before the first sample. */
   readonly memoryUsedPercent?: number;
   /** The name of the agent's current wait, if it is waiting. */
@@ -191,6 +193,7 @@ export function buildMetricData(facts: MemberMetricValues): MetricDatum[] {
     buildVolumeHangDatum(facts.cluster, 0),
     buildLossDatum(facts.cluster, 0),
     ...datum("possibleDataLoss", "None", facts.possibleDataLoss).map(withoutMember),
+    ...datum("valuesDamaged", "None", facts.valuesDamaged ?? false).map(withoutMember),
     ...datum("memoryUsed", "Percent", facts.memoryUsedPercent).map(withoutMember),
     ...own.filter(({ MetricName }) => names.includes(MetricName ?? "")).map(withoutMember),
     ...(facts.wait === undefined

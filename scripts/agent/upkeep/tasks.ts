@@ -44,7 +44,7 @@ import { readUpkeepState, writeUpkeepState, type UpkeepState } from "./upkeepSta
 import { trackBackupCopy, type BackupCopyState } from "./backupCopy.ts";
 import { deleteExpiredFolders } from "./setAsideExpiry.ts";
 import { checkSourceIfDue, findDueSourceCheck } from "./sourceCheck.ts";
-import { trackDataLoss } from "./dataLoss.ts";
+import { hasFoundDamagedValues, trackDataLoss } from "./dataLoss.ts";
 import { computeMetricValues, publishMetrics } from "./metrics.ts";
 import { observeForUpkeep, type UpkeepObservation, readTlsIfInstalled } from "./observe.ts";
 import { recordEvent } from "../adapters/machine/eventSpool.ts";
@@ -211,7 +211,8 @@ class UpkeepRun {
     const earlier = { since, counters, newestAt: newest?.takenAt, ownAt: own?.at, copy, dataLoss };
     const drills = runsRegularDrills(view, this.#state) ? { drilled } : undefined;
     const values = computeMetricValues(view, { ...earlier, unproven }, drills);
-    await publishMetrics(this.#machine.clients, values);
+    const valuesDamaged = await hasFoundDamagedValues(view.now);
+    await publishMetrics(this.#machine.clients, { ...values, valuesDamaged });
     const seen = view.counters === undefined ? {} : { counters: view.counters };
     this.#state = { ...this.#state, ...seen };
   }

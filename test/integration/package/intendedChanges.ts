@@ -42,6 +42,18 @@ interface Intended {
 const changesByLastRelease: Readonly<Record<string, readonly Intended[]>> = {
   ad63fc8: [
     {
+      op: "create",
+      type: "aws:cloudwatch/metricAlarm:MetricAlarm",
+      names: /-values-damaged$/,
+      reason: "the owner hears of a survivor's damaged values",
+    },
+    {
+      op: "update",
+      type: "aws:cloudwatch/dashboard:Dashboard",
+      only: ["dashboardBody"],
+      reason: "it lists the new alarm",
+    },
+    {
       op: "update",
       type: "aws:cloudwatch/metricAlarm:MetricAlarm",
       names: /-possible-data-loss$/,

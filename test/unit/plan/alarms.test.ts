@@ -327,6 +327,7 @@ describe("raised for its cause only", () => {
       only("m2", { possibleDataLoss: true }),
       { "etcd-possible-data-loss": 1 },
     ],
+    ["damaged values", only("m2", { valuesDamaged: true }), { "etcd-values-damaged": 1 }],
     [
       "a database near its quota",
       only("m2", { dbBytes: Math.ceil(0.8 * 2 ** 31) }),

@@ -56,7 +56,7 @@ async function runUpkeep() {
 async function sendAlarmMetric(): Promise<number | undefined> {
   await cluster.look("m1");
   const sent = cloud.calls.at(-1)?.MetricData;
-  return sent?.find(({ MetricName }) => MetricName === "possibleDataLoss")?.Value;
+  return sent?.find(({ MetricName }) => MetricName === "valuesDamaged")?.Value;
 }
 
 const silence = { events: [], keys: [] };
