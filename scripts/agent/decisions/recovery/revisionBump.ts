@@ -71,7 +71,8 @@ function findHighestKnownRevision(
     raise(rank.generation, revision - rank.index);
   }
   // A raised log begins at the number of its first revision, so the revision has no lead.
-  if (source.kind === "snapshot" && parseRaisedIndex(token) === undefined) {
+  const raisedIndex = parseRaisedIndex(token);
+  if (source.kind === "snapshot" && raisedIndex === undefined) {
     raise(generation, leadOf(source.rank.generation) + source.rank.index + source.bump);
   }
   return [
@@ -79,6 +80,6 @@ function findHighestKnownRevision(
     ...backups.flatMap((backup) => [backup, ...(backup.journal ?? [])]).map(({ rank }) => rank),
   ].reduce(
     (most, rank) => Math.max(most, leadOf(rank.generation) + rank.index),
-    leadOf(generation),
+    leadOf(generation) + (raisedIndex ?? 0),
   );
 }

@@ -106,6 +106,12 @@ describe("a clock that is behind what is known", () => {
     );
   });
 
+  it("a raised log's first revision counts, even if no copy of its generation is left", () => {
+    const ahead = byNow + 100 * day;
+    const raised = { ...restored(2, 1, ahead - 40), token: `next-index-${ahead}` };
+    expect(first(raised, now)).toBe(ahead + margin);
+  });
+
   it("so does the copy itself", () => {
     expect(computeRevisionBump(10 * byNow, record(), { attestations: [], backups: [] }, now)).toBe(
       margin,
