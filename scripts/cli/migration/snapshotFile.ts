@@ -135,7 +135,7 @@ async function unpackFile(
     if (isWrong) throw await explainWrongFile(name, file);
   }
   // unzip skips an encrypted file, and may only warn. Its listing gives one a capital B or T.
-  if (format === "unzip" && /^(\S+ +){3}\d+ [BT]/m.test((await run('-Z "$1"')).stdout))
+  if (format === "unzip" && /^\S+ +[\d.]+ \S+ +\d+ [BT]/m.test((await run('-Z "$1"')).stdout))
     throw new Error(`${name} has encrypted files: unpack it first`);
   const ran = await run(options === undefined ? '-dc <"$1" >file' : `${options} "$1"`);
   if (ran.exitCode === 127) {

@@ -270,6 +270,8 @@ describe("a database is found by its content", () => {
     [`${openShift}; mv b it`, "/s.db", ["static.tar.gz"]],
     [`${openShift}; tar -czf it b`, "/b/s.db", ["b/static.tar.gz"]],
     [gardener, "/Full", ["Incr"]],
+    // In unzip's listing, the line with this name resembles that of an encrypted file.
+    ["mkdir it; python3 -m zipfile -c 'it/a b 1 Tue.zip' snapshot", "/a b 1 Tue.zip/snapshot", []],
     [`${gardener}; gzip it/*`, "/Full.gz", ["Incr.gz"]],
     [
       "mkdir it; tar -cf it/a.tar data; ln -s ../snapshot it/link",
