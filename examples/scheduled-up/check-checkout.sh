@@ -6,10 +6,12 @@ set -euo pipefail
 
 # Only a successful update of the whole stack leaves nothing of earlier ones. The job's own runs,
 # which have this message, bring no uncommitted work, even if their checkout has stray files.
+# Without the flag --message, an update has the subject of its commit, which may be the same.
 summary=$(pulumi stack history --json --page-size 0 | node -p '
   const updates = JSON.parse(fs.readFileSync(0))
     .filter(({ kind }) => kind === "update")
-    .map(({ result, message, environment }) => ({ ...environment, result, isJob: message === "etcd-renewal" }));
+    .map(({ result, message, environment }) => ({ ...environment, result, message }))
+    .map((update) => ({ ...update, isJob: update.message === "etcd-renewal" && "pulumi.flag.message" in update }));
   const isWhole = (update) =>
     update.result === "succeeded" &&
     !update.isJob &&

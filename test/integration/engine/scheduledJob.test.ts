@@ -133,7 +133,8 @@ test("after a dirty update, the check stops a job that would delete, and no othe
     assert.ok(failed);
   };
   await createCheckout(t);
-  await commit("first");
+  // Without --message, Pulumi gives an update the subject of its commit.
+  await commit(message);
   await runDirty({ env: { NEWER: "apart" } });
   await makeDue(/(?<!-ca)$/);
   const state = await stack.exportState();
