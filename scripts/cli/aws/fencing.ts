@@ -131,9 +131,16 @@ export async function listFencingProblems(members: readonly StackMember[]): Prom
   return problems.flat();
 }
 
+/** Lets every call end before it throws, because an error ends the command at once. */
+async function setGroupCapacities(members: readonly StackMember[], capacity: 0 | 1): Promise<void> {
+  const calls = members.map((member) => setGroupCapacity(member, capacity));
+  await Promise.allSettled(calls);
+  await Promise.all(calls);
+}
+
 /** Lets the members' Auto Scaling groups launch instances again, without waiting for them. */
 export async function unfenceMembers(members: readonly StackMember[]): Promise<void> {
-  await Promise.all(members.map((member) => setGroupCapacity(member, 1)));
+  await setGroupCapacities(members, 1);
 }
 
 /** A report holds only for its instance: the member may have got another while a prompt was open. */
@@ -174,7 +181,7 @@ export async function fenceMembers(
   seconds: number,
   hanging: readonly HangReport[] = [],
 ): Promise<void> {
-  await Promise.all(members.map((member) => setGroupCapacity(member, 0)));
+  await setGroupCapacities(members, 0);
   await Promise.all(members.map((each) => switchOffIfStuck(each, hanging)));
   const poll = async (): Promise<PollResult<true>> => {
     const left = await listFencingProblems(members);

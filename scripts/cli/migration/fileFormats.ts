@@ -32,6 +32,7 @@ const opaqueFileSignatures: readonly (readonly [MagicBytes, string])[] = [
   [[0, "(8c|c3)..0[456]"], "is encrypted with gpg: decrypt it first"],
   [[0, "(84..|85....|c1..|c1....)0[36]"], "is encrypted with gpg: decrypt it first"],
   [[0, "04224d18"], "is packed with lz4: unpack it first"],
+  [[0, "5d0000"], "is packed with lzma: unpack it first"],
   [[0, "377abcaf271c"], "is packed with 7-Zip: unpack it first"],
   [[0, "526172211a07"], "is packed with rar: unpack it first"],
 ];

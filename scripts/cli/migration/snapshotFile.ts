@@ -2,8 +2,8 @@
 
 import { createHash } from "node:crypto";
 import { createReadStream, mkdtempSync } from "node:fs";
-import { opendir, rm, stat } from "node:fs/promises";
-import { basename, dirname, join, relative, resolve } from "node:path";
+import { opendir, realpath, rm, stat } from "node:fs/promises";
+import { basename, dirname, join, relative, resolve, sep } from "node:path";
 import { execa } from "execa";
 import { errorMessage } from "../../../components/contract/util/errorMessage.ts";
 import { sampleNames } from "../../../components/contract/api/migrationData.ts";
@@ -40,6 +40,8 @@ interface DatabaseSearch {
   readonly name: string;
   /** How many archives were unpacked to reach it. */
   readonly layer: number;
+  /** Set only for the typed path: an archive's links are not its content, and links can loop. */
+  readonly followsLinks?: boolean;
   readonly scratch: string;
   readonly limitBytes: number;
 }
@@ -84,8 +86,7 @@ export async function findEtcdDatabase(
     throw new UsageError(`${typed}: no such file; ${expectedFileHint}, or https://HOST:2379`);
   if (!found.isDirectory() && !found.isFile())
     throw new UsageError(`${typed} is a pipe or a device, and is read twice: save it to a file`);
-  const search = { name: typed, layer: 0, scratch, limitBytes };
-  const findDatabase = found.isDirectory() ? findDatabaseInFolder : findDatabaseInFile;
+  const search = { name: typed, layer: 0, followsLinks: true, scratch, limitBytes };
   return verifyDatabaseFile(await findDatabase(path, search));
 }
 
@@ -98,6 +99,11 @@ export function describeTakenFile(
   return `taking ${name}, and leaving ${formatCountWithExamples(sampleNames(leftFiles), "other file")}`;
 }
 
+async function findDatabase(path: string, search: DatabaseSearch): Promise<FoundDatabase> {
+  const find = (await stat(path)).isDirectory() ? findDatabaseInFolder : findDatabaseInFile;
+  return find(path, search);
+}
+
 async function findDatabaseInFile(path: string, search: DatabaseSearch): Promise<FoundDatabase> {
   const { name, layer, scratch } = search;
   const format = await detectFileFormat(path);
@@ -108,7 +114,7 @@ async function findDatabaseInFile(path: string, search: DatabaseSearch): Promise
   const cwd = mkdtempSync(join(scratch, "unpacked-"));
   try {
     const warning = await unpackFile({ path, format, cwd }, search);
-    const inner = { ...search, layer: layer + 1 };
+    const inner = { ...search, layer: layer + 1, followsLinks: false };
     return await (format in unpackFlagsByProgram
       ? findDatabaseInFolder(cwd, inner, warning)
       : findDatabaseInFile(join(cwd, "file"), inner));
@@ -167,10 +173,16 @@ function isLeftoverDatabase(path: string, all: readonly string[]): boolean {
   return hasEtcdName && own.endsWith("/snap/db") && all.includes(own);
 }
 
+/** False for a broken link, and for one to a file that is listed anyway, as `latest` may be. */
+async function leadsOutOf(folder: string, link: string): Promise<boolean> {
+  const target = await realpath(link).catch(() => undefined);
+  return target !== undefined && !`${target}${sep}`.startsWith(`${await realpath(folder)}${sep}`);
+}
+
 /** Lists a folder's files at any depth, and those that may be or hold a database, plain ones first. */
 async function listFolderFiles(
   folder: string,
-  name: string,
+  { name, followsLinks }: DatabaseSearch,
 ): Promise<Record<"all" | "candidates", string[]>> {
   const found = { all: [] as string[], plain: [] as string[], packed: [] as string[] };
   let count = 0;
@@ -181,7 +193,10 @@ async function listFolderFiles(
       );
     const path = join(entry.parentPath, entry.name);
     if (!entry.isDirectory()) found.all.push(path);
-    const format = entry.isFile() ? await detectFileFormat(path) : undefined;
+    const isFollowed = followsLinks === true && entry.isSymbolicLink();
+    const target = isFollowed && (await leadsOutOf(folder, path)) ? await stat(path) : undefined;
+    if (target?.isDirectory() === true) found.packed.push(path);
+    const format = (target ?? entry).isFile() ? await detectFileFormat(path) : undefined;
     if (format !== undefined) found[format === "bbolt" ? "plain" : "packed"].push(path);
   }
   const candidates = [...found.plain.sort(), ...found.packed.sort()];
@@ -203,12 +218,12 @@ async function findDatabaseInFolder(
   warning = "",
 ): Promise<FoundDatabase> {
   const { name, layer } = search;
-  const { all, candidates } = await listFolderFiles(folder, name);
+  const { all, candidates } = await listFolderFiles(folder, search);
   const possible = new Set(candidates);
   let first: { path: string; result: PromiseSettledResult<FoundDatabase> } | undefined;
   for (const path of candidates) {
-    const inner = { ...search, name: join(name, relative(folder, path)) };
-    const [result] = await Promise.allSettled([findDatabaseInFile(path, inner)]);
+    const inner = { ...search, name: join(name, relative(folder, path)), followsLinks: false };
+    const [result] = await Promise.allSettled([findDatabase(path, inner)]);
     if (result.status === "rejected" && result.reason instanceof NoDatabaseError) {
       possible.delete(path);
     } else if (first === undefined) {

@@ -270,11 +270,12 @@ describe("a database is found by its content", () => {
     [`${openShift}; mv b it`, "/s.db", ["static.tar.gz"]],
     [`${openShift}; tar -czf it b`, "/b/s.db", ["b/static.tar.gz"]],
     [gardener, "/Full", ["Incr"]],
+    ["mkdir it; ln -s ../snapshot it/new; ln -s gone it/old", "/new", ["old"]],
     // In unzip's listing, the line with this name resembles that of an encrypted file.
     ["mkdir it; python3 -m zipfile -c 'it/a b 1 Tue.zip' snapshot", "/a b 1 Tue.zip/snapshot", []],
     [`${gardener}; gzip it/*`, "/Full.gz", ["Incr.gz"]],
     [
-      "mkdir it; tar -cf it/a.tar data; ln -s ../snapshot it/link",
+      "mkdir it; tar -cf it/a.tar data; ln -s a.tar it/link",
       "/a.tar/data/member/snap/db",
       ["a.tar/data/member/snap/1.snap", "link"],
     ],
@@ -320,6 +321,18 @@ describe("a database is found by its content", () => {
     [
       `${zipAs({ db: "snapshot" })}; mv it z; mkdir it; cp z it/new1.zip; cp z it/new2.zip; cp snapshot it/old`,
       /it holds 3 possible snapshots \("new1.zip", "new2.zip", "old"\): name one of them$/,
+    ],
+    [
+      "mkdir it; cp snapshot it/old; ln -s ../snapshot it/new",
+      /it holds 2 possible snapshots \("new", "old"\): name one/,
+    ],
+    [
+      "mkdir it; cp snapshot it/old; ln -s ../data it/new",
+      /it holds 2 possible snapshots \("new", "old"\): name one/,
+    ],
+    [
+      "mkdir it; cp snapshot it/old; xz --format=lzma -0 < snapshot > it/new",
+      /it holds 2 possible snapshots \("new", "old"\): name one/,
     ],
     [
       "mkdir -p it/a/b; tar -czf it/a/b/new.tgz data; cp snapshot it/old",
