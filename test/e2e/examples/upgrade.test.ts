@@ -2,8 +2,8 @@
  * Tests that a running cluster of the previous release, with that release's stack file, data, an
  * operator, revoked keys and a hand-made user, goes to this release, back, and forward again, each
  * in one `pulumi up` under a writer, and that each release's command works on the other's cluster.
- * No etcd restarts, and no client is disconnected. In the end, it restores a backup and the log
- * that the previous release wrote.
+ * Each move restarts every etcd, for its lease checkpoints, and no write fails. In the end, it
+ * restores a backup and the log that the previous release wrote.
  */
 
 import assert from "node:assert/strict";
@@ -23,7 +23,6 @@ import type { ExampleStack } from "./harness/stack.ts";
 import { copyKeys, exportState, tryKeys } from "./people/copiedSecrets.ts";
 import { createPeople, findMachinePid, listOperators } from "./people/shop.ts";
 import { readEtcdStarts, readOutputs, runFrom, type ShopOutputs } from "./people/shop.ts";
-import { holdWatches } from "./people/watches.ts";
 import { readEtcdctlCommand, startWriter } from "./people/writer.ts";
 
 const release = { commit: "ad63fc8a", version: "0.6.0", etcdVersion: "3.7.4" } as const;
@@ -210,27 +209,27 @@ example(
     const writer = await startWriter(stack, from);
     context.after(writer.stop);
     await waitUntilRevocationsEnforced(outputs);
-    const startsBefore = await readEtcdStarts(outputs);
     const moveTo = async (which: keyof typeof releases): Promise<void> => {
+      const startsBefore = await readEtcdStarts(outputs);
       installRelease(stack.folder, which);
       const { seconds } = await stack.up(1200);
       context.diagnostic(`up to the ${which} release took ${seconds.toFixed(0)} s`);
       await assertAgentsOf(releases[which], outputs);
       assert.deepEqual(await readLastingFacts(stack), before);
       assert.deepEqual(await listAccepting(), []);
-      assert.deepEqual(await readEtcdStarts(outputs), startsBefore);
+      const starts = await readEtcdStarts(outputs);
+      assert.deepEqual(
+        starts.filter((start) => startsBefore.includes(start)),
+        [],
+      );
       await assertHandMadeUserWorks();
     };
 
-    const assertStillConnected = await holdWatches(stack, context);
     await moveTo("current");
     await assertCommandWorks(stack, earlier, release.version);
     await moveTo("earlier");
     await assertCommandWorks(stack, current, manifest.version);
     await moveTo("current");
-    // An agent that takes the upgrade for a loss of access closes the connections within 90 s.
-    await sleep(90_000);
-    await assertStillConnected();
     const { acknowledged, failed, retries, etcdctl } = await writer.stop();
     context.diagnostic(`${acknowledged.length} writes, ${retries} retries`);
 

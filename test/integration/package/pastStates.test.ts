@@ -140,6 +140,11 @@ void describe("a new version changes no cluster by accident", () => {
           expected.etcd.environment["ETCD_AUTO_COMPACTION_RETENTION"] = "0";
           expected.etcd.environment["ETCD_AGENT_RETENTION_MINUTES"] = "60";
         }
+        if (isUpTo(release, "ad63fc8")) {
+          // So is this one: without checkpoints, a long lease never ends.
+          expected.etcd.environment["ETCD_FEATURE_GATES"] =
+            "CompactHashCheck=true,InitialCorruptCheck=true,LeaseCheckpoint=true,LeaseCheckpointPersist=true,StopGRPCServiceOnDefrag=true";
+        }
         assert.deepEqual(rollsFor(newState), expected, "it rolls its members");
       }
     });
