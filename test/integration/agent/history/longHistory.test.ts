@@ -131,6 +131,8 @@ it("the history of the last hour is the same after a month as after a day, for a
     .map((index) => ({
       revision: 2 + index - start,
       at: timeOf(index),
+      // These objects do not say when their entries began, so only the backup bounds that.
+      earliestAt: timeOf(start),
       kind: "put",
       key: `key-${index % 1000}`,
     }));
