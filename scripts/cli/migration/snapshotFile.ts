@@ -174,7 +174,7 @@ function isLeftoverDatabase(path: string, all: readonly string[]): boolean {
 }
 
 /** False for a broken link, and for one to a file that is listed anyway, as `latest` may be. */
-async function leadsOutOf(folder: string, link: string): Promise<boolean> {
+async function isLinkOutOfFolder(folder: string, link: string): Promise<boolean> {
   const target = await realpath(link).catch(() => undefined);
   return target !== undefined && !`${target}${sep}`.startsWith(`${await realpath(folder)}${sep}`);
 }
@@ -194,7 +194,8 @@ async function listFolderFiles(
     const path = join(entry.parentPath, entry.name);
     if (!entry.isDirectory()) found.all.push(path);
     const isFollowed = followsLinks === true && entry.isSymbolicLink();
-    const target = isFollowed && (await leadsOutOf(folder, path)) ? await stat(path) : undefined;
+    const target =
+      isFollowed && (await isLinkOutOfFolder(folder, path)) ? await stat(path) : undefined;
     if (target?.isDirectory() === true) found.packed.push(path);
     const format = (target ?? entry).isFile() ? await detectFileFormat(path) : undefined;
     if (format !== undefined) found[format === "bbolt" ? "plain" : "packed"].push(path);

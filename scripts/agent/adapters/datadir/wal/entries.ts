@@ -7,7 +7,7 @@ import { WalTailReader } from "./follow.ts";
 import { WalFrameBuffer } from "./frame.ts";
 import { PlainEntry } from "./plainEntry.ts";
 import { parseRaftEntry, walRecordTypes, type RaftEntry, type WalRecord } from "./protobuf.ts";
-import { encodeVarint, ProtobufCursor, readVarintFields } from "./wireFormat.ts";
+import { encodeVarintField, ProtobufCursor, readVarintFields } from "./wireFormat.ts";
 import { parseFrameSize } from "./reader.ts";
 import { verifyWalRecord } from "./records.ts";
 import { WalSummary } from "./summary.ts";
@@ -41,22 +41,19 @@ const readingFields = { min: 14, max: 15 } as const;
  */
 const committedAfterField = 13;
 
-const encodeRecordField = (field: number, value: number): Buffer =>
-  Buffer.concat([Buffer.of(field << 3), encodeVarint(BigInt(value))]);
-
 /** Stores a reading with the entry that was added last. */
 export function appendReading(frames: WalFrameBuffer, { min, max }: RevisionReading): void {
   frames.extendLast(
     Buffer.concat([
-      encodeRecordField(readingFields.min, min),
-      encodeRecordField(readingFields.max, max),
+      encodeVarintField(readingFields.min, BigInt(min)),
+      encodeVarintField(readingFields.max, BigInt(max)),
     ]),
   );
 }
 
 /** Stores `committedAfter` with the entry that was added last. */
 export function appendCommittedAfter(frames: WalFrameBuffer, time: number): void {
-  frames.extendLast(encodeRecordField(committedAfterField, time));
+  frames.extendLast(encodeVarintField(committedAfterField, BigInt(time)));
 }
 
 function parseAddedFields(

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import type { RaftEntryId } from "../../../cluster/logPosition.ts";
 import { crc32c } from "./crc32c.ts";
 import type { ConfState } from "./protobuf.ts";
-import { emptyBuffer, encodeVarint, ProtobufReader } from "./wireFormat.ts";
+import { emptyBuffer, encodeVarint, encodeVarintField, ProtobufReader } from "./wireFormat.ts";
 
 export interface RaftSnapshot extends RaftEntryId {
   readonly conf: ConfState;
@@ -20,9 +20,6 @@ function getSnapFile(dataDirectory: string, { term, index }: RaftEntryId): strin
   const name = `${formatPaddedHex(term)}-${formatPaddedHex(index)}.snap`;
   return join(dataDirectory, "member", "snap", name);
 }
-
-const encodeVarintField = (field: number, value: bigint): Buffer =>
-  Buffer.concat([Buffer.from([field << 3]), encodeVarint(value)]);
 
 const encodeBytesField = (field: number, value: Buffer): Buffer =>
   Buffer.concat([Buffer.from([(field << 3) | 2]), encodeVarint(BigInt(value.length)), value]);

@@ -187,9 +187,11 @@ export function encodeVarint(value: bigint): Buffer {
   return Buffer.from(bytes);
 }
 
+export function encodeVarintField(field: number, value: bigint): Buffer {
+  return Buffer.concat([Buffer.of(field << 3), encodeVarint(value)]);
+}
+
 /** Encodes numbers as the fields 1, 2, 3 and so on of a protobuf message. */
 export function encodeVarintFields(...values: readonly bigint[]): Buffer {
-  return Buffer.concat(
-    values.flatMap((value, place) => [Buffer.from([(place + 1) << 3]), encodeVarint(value)]),
-  );
+  return Buffer.concat(values.map((value, place) => encodeVarintField(place + 1, value)));
 }
