@@ -63,6 +63,8 @@ export async function startSshd(
       "PasswordAuthentication no",
       "PermitRootLogin yes",
       `AcceptEnv LANG LC_* ${options.acceptEnv ?? ""}`,
+      // bash reads ~/.bashrc in an SSH session, and the host's can print errors or change the PATH.
+      `SetEnv HOME=${folder}`,
       options.settings ?? "",
       "Subsystem sftp internal-sftp",
     ].join("\n"),
