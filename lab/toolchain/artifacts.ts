@@ -22,7 +22,11 @@ export type EtcdVersion = keyof typeof etcdGoModules;
  * Earlier default etcd versions, which clusters in the lab may still run. Do not edit their Go
  * modules: a different build gives a different archive, which restarts etcd.
  */
-const olderPatchGoModules = { "3.6.14": "etcd-3.6-other", "3.7.3": "etcd-3.7-other" } as const;
+const olderPatchGoModules = {
+  "3.6.14": "etcd-3.6-other",
+  "3.7.3": "etcd-3.7-other",
+  "3.7.4": "etcd-3.7.4",
+} as const;
 
 export type BuildableEtcdVersion = EtcdVersion | keyof typeof olderPatchGoModules;
 

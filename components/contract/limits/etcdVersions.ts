@@ -1,7 +1,7 @@
 /** The supported etcd versions, and the upgrades and downgrades allowed between them. */
 
 /** The etcd version of a new cluster; existing clusters keep theirs. */
-export const defaultEtcdVersion = "3.7.4";
+export const defaultEtcdVersion = "3.7.5";
 
 /** A minimum patch version, with the reason to show the user. */
 interface MinimumPatch {
@@ -39,7 +39,7 @@ const supportedEtcdMinors: Readonly<Record<string, MinorVersionRules>> = {
       reason: `${tlsFlawReason}, and before 3.5.32 an upgrade to 3.6 can revive removed members`,
     },
     floor: { patch: 36, reason: forceNewClusterBugReason },
-    flaw: { consequence: divergenceConsequence, next: "3.6.17" },
+    flaw: { consequence: divergenceConsequence, next: "3.6.18" },
     prefixLeakFixedIn: "3.5.37",
   },
   "3.6": {

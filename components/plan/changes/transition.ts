@@ -17,11 +17,7 @@ import {
   findPrefixLeakFix,
   type EtcdVersionProblem,
 } from "../../contract/limits/etcdVersions.ts";
-import {
-  getInstanceArchitecture,
-  locateMachineArchives,
-  resolveArtifactSource,
-} from "../machine/artifacts.ts";
+import { getInstanceArchitecture } from "../machine/artifacts.ts";
 import { validClusterSizes } from "../network/layout.ts";
 import type { SettingProblem } from "../../contract/util/problems.ts";
 
@@ -91,17 +87,12 @@ export function shouldSendAgentMetrics(
   return monitoring.agentMetrics ?? (monitoring.enabled || metricsFollowMonitoring !== true);
 }
 
-function checkPrefixLeak(version: string, instanceType: string): EtcdVersionProblem | undefined {
+function checkPrefixLeak(version: string): EtcdVersionProblem | undefined {
   const fixed = findPrefixLeakFix(version);
   if (fixed === undefined) return undefined;
-  const { etcd } = locateMachineArchives(getInstanceArchitecture(instanceType), fixed);
-  const hashStep =
-    resolveArtifactSource(etcd).sha256 === undefined
-      ? ` and artifacts.etcd.sha256 to the hash of ${etcd.file} that the publisher lists at ${etcd.sumsUrl}`
-      : "";
   return {
     rule: "a user that accessControl limits to some prefixes can read the keys and values of other prefixes",
-    remedy: `upgrade to 3.7, or set etcdVersion to ${fixed}${hashStep}`,
+    remedy: `upgrade to 3.7, or set etcdVersion to ${fixed}`,
   };
 }
 
@@ -110,13 +101,13 @@ function checkPrefixLeak(version: string, instanceType: string): EtcdVersionProb
  * get past access control.
  */
 export function listEtcdVersionWarnings(
-  { etcdVersion: version, instanceType }: GuardedClusterSettings,
+  { etcdVersion: version }: GuardedClusterSettings,
   hasAccessControl: boolean,
 ): string[] {
   return [
     checkEtcdMinorFlaw(version),
     checkEtcdVersionRecommended(version),
-    hasAccessControl ? checkPrefixLeak(version, instanceType) : undefined,
+    hasAccessControl ? checkPrefixLeak(version) : undefined,
   ]
     .filter((problem) => problem !== undefined)
     .map(({ rule, remedy }) => `etcdVersion is ${version}: ${rule}. It is accepted; ${remedy}`);

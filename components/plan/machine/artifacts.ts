@@ -33,7 +33,7 @@ export interface HashedArtifactFile {
 export type CpuArchitecture = "amd64" | "arm64";
 
 /** Version of the Node runtime that machines run the agent with. */
-export const agentNodeVersion = "24.22.3";
+export const agentNodeVersion = "24.24.0";
 
 const nodeArchitectureNames: Readonly<Record<CpuArchitecture, string>> = {
   amd64: "x64",

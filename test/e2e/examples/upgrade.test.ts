@@ -2,14 +2,15 @@
  * Tests that a running cluster of the previous release, with that release's stack file, data, an
  * operator, revoked keys and a hand-made user, goes to this release, back, and forward again, each
  * in one `pulumi up` under a writer, and that each release's command works on the other's cluster.
- * Each move restarts every etcd, for its lease checkpoints, and no write fails. In the end, it
- * restores a backup and the log that the previous release wrote.
+ * Each move restarts every etcd, for its lease checkpoints, and no write fails. In the end, it takes
+ * this release's etcd, and restores a backup and the log that the previous release wrote.
  */
 
 import assert from "node:assert/strict";
 import { cpSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import { defaultEtcdVersion } from "../../../components/contract/limits/etcdVersions.ts";
 import { listLabMachines } from "../../../lab/cli/fault/members.ts";
 import manifest from "../../../package.json" with { type: "json" };
 import { parseRevocationList } from "../../../scripts/agent/adapters/machine/revocationList.ts";
@@ -163,7 +164,7 @@ async function assertAgentsOf(folder: string, { members }: ShopOutputs): Promise
 }
 
 /** Reads everything that a change of release must leave as it is. */
-async function readLastingFacts(stack: ExampleStack): Promise<object> {
+async function readLastingFacts(stack: ExampleStack) {
   const running = (await listLabMachines()).filter(({ leaderPid }) => leaderPid !== undefined);
   const changing = ["health", "viewerPolicy", "operatorPolicy"];
   const outputs = await readOutputs(stack);
@@ -230,10 +231,23 @@ example(
     await moveTo("earlier");
     await assertCommandWorks(stack, current, manifest.version);
     await moveTo("current");
+    await stack.set("etcdVersion", defaultEtcdVersion);
+    await stack.up(1200);
     const { acknowledged, failed, retries, etcdctl } = await writer.stop();
     context.diagnostic(`${acknowledged.length} writes, ${retries} retries`);
 
-    assert.deepEqual(await readLastingFacts(stack), before);
+    assert.deepEqual((await readLastingFacts(stack)).machines, before.machines);
+    const statuses = await runAsOperator(
+      stack,
+      current,
+      "etcdctl endpoint status --cluster -w json",
+    );
+    assert.deepEqual(
+      (JSON.parse(statuses) as { Status: { version: string } }[]).map(
+        ({ Status }) => Status.version,
+      ),
+      [defaultEtcdVersion, defaultEtcdVersion, defaultEtcdVersion],
+    );
     assert.deepEqual(failed, []);
     const { stdout } = await runFrom(from, [...etcdctl, "get", "--prefix", "--keys-only", "/app/"]);
     assert.deepEqual(stdout.split("\n").filter(Boolean), [

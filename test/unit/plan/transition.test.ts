@@ -14,6 +14,7 @@ import {
   checkClusterTransition,
   type GuardedClusterSettings,
 } from "../../../components/plan/changes/transition.ts";
+import { publishedArchiveHashes } from "../../../components/plan/machine/releases.ts";
 
 const shape: GuardedClusterSettings = {
   etcdVersion: "3.6.14",
@@ -63,7 +64,7 @@ describe("the version of etcd", () => {
   });
 
   test.each([
-    ["3.5.36", "3.5", "3.6.17, run `pulumi up`, then to " + defaultEtcdVersion],
+    ["3.5.36", "3.5", "3.6.18, run `pulumi up`, then to " + defaultEtcdVersion],
     ["3.6.17", "3.6", defaultEtcdVersion],
     ["3.6.99", "3.6", defaultEtcdVersion],
   ])("%s gets a warning with the consequence and the remedy", (version, minor, steps) => {
@@ -72,29 +73,27 @@ describe("the version of etcd", () => {
     ]);
   });
 
-  const listLeakWarnings = (
-    etcdVersion: string,
-    hasAccessControl: boolean,
-    instanceType = "t3.small",
-  ) =>
-    listEtcdVersionWarnings({ ...shape, etcdVersion, instanceType }, hasAccessControl).filter(
-      (text) => text.includes("other prefixes"),
+  const listLeakWarnings = (etcdVersion: string, hasAccessControl: boolean) =>
+    listEtcdVersionWarnings({ ...shape, etcdVersion }, hasAccessControl).filter((text) =>
+      text.includes("other prefixes"),
     );
 
   test.each([
-    ["3.5.33", "3.5.37", "t3.small", "amd64"],
-    ["3.5.36", "3.5.37", "t4g.small", "arm64"],
-    ["3.6.14", "3.6.18", "t4g.small", "arm64"],
-    ["3.6.17", "3.6.18", "t3.small", "amd64"],
+    ["3.5.33", "3.5.37"],
+    ["3.5.36", "3.5.37"],
+    ["3.6.14", "3.6.18"],
+    ["3.6.17", "3.6.18"],
   ])(
-    "%s leaks under access control; the remedy is %s and its hash",
-    (version, fixed, type, cpu) => {
-      expect(listLeakWarnings(version, true, type)).toEqual([
-        expect.stringContaining(
-          `set etcdVersion to ${fixed} and artifacts.etcd.sha256 to the hash of etcd-v${fixed}-linux-${cpu}.tar.gz that the publisher lists at https://github.com/etcd-io/etcd/releases/download/v${fixed}/SHA256SUMS`,
-        ),
+    "%s leaks under access control; the remedy is %s, whose hashes are known",
+    (version, fixed) => {
+      expect(listLeakWarnings(version, true)).toEqual([
+        expect.stringMatching(`upgrade to 3.7, or set etcdVersion to ${fixed}$`),
       ]);
-      expect(listLeakWarnings(version, false, type)).toEqual([]);
+      expect(listLeakWarnings(version, false)).toEqual([]);
+      expect(Object.keys(publishedArchiveHashes).filter((file) => file.includes(fixed))).toEqual([
+        `etcd-v${fixed}-linux-amd64.tar.gz`,
+        `etcd-v${fixed}-linux-arm64.tar.gz`,
+      ]);
     },
   );
 
