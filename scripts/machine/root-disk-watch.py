@@ -1,9 +1,9 @@
 """Resets the machine if its root disk hangs while the disks of a quorum of the other members answer. etcd-root-disk.service runs it.
 
-Members reach each other only on etcd's ports, so the evidence passes through etcd's metrics. Whenever both of a member's disks have answered,
-this program there calls one of etcd's readiness checks, which etcd counts: a heartbeat. A member that does not run it has no heartbeats.
+A heartbeat is a moment at which both of a member's disks and its etcd have answered. This program counts them, and tells the count to
+whoever connects to its port. Nothing from outside can raise the count. A member that does not serve one has no heartbeats.
 
-The main thread must never touch a disk: memory is locked, all imports are here, and only another thread reads files or logs.
+The main thread and the listener must never touch a disk: memory is locked, all imports are here, and only other threads read files or log.
 """
 
 import contextlib
@@ -12,7 +12,6 @@ import encodings.idna  # noqa: F401 (ssl would import it at the first connection
 import json
 import mmap
 import os
-import re
 import socket
 import ssl
 import subprocess
@@ -29,12 +28,12 @@ REFRESH_SECONDS = 30
 ROUND_SECONDS = 10
 # A reset takes this many rounds in a row, because a shared stall neither begins nor ends for all members at once.
 ROUNDS = 12
-# As in components/contract/names/ports.ts and machinePaths.ts.
-CLIENT_PORT, PEER_PORT, METRICS_PORT = 2379, 2380, 2381
+# As in components/contract/names/ports.ts and machinePaths.ts, and in the agent's paths.ts.
+PEER_PORT, METRICS_PORT, HEARTBEAT_PORT = 2380, 2381, 2382
 PKI = "/etc/etcd/pki"
 DATA_MOUNT = "/var/lib/etcd"
+STARTED_FILE = "/run/etcd-root-disk.started"
 
-CHECK_COUNT = re.compile(rb'^etcd_server_healthchecks_total\{name="(\w+)",status="\w+",type="readyz"\} (\S+)$', re.MULTILINE)
 RESET_MESSAGE = b"<2>etcd-root-disk: resetting, because the root disk hangs while the other members' disks answer\n"
 
 
@@ -48,12 +47,6 @@ def should_reset(readings, own, voters):
 
     healthy = [address for address in voters if address != own and beats_in_every_round(address)]
     return len(recent) > ROUNDS and len(healthy) > len(voters) // 2
-
-
-def count_heartbeats(metrics):
-    """A heartbeat runs `serializable_read` alone. The balancer and other monitors run `linearizable_read` with it, so they cancel out."""
-    signs = {b"serializable_read": 1, b"linearizable_read": -1}
-    return sum(signs.get(name, 0) * float(count) for name, count in CHECK_COUNT.findall(metrics))
 
 
 def list_voters(members):
@@ -73,27 +66,37 @@ def fetch_page(address, port, path, tls=None, timeout=3):
     return body
 
 
-def fetch_heartbeats(address, tls):
+def fetch_heartbeats(address):
     try:
-        return count_heartbeats(fetch_page(address, CLIENT_PORT, "/metrics", tls))
+        with socket.socket() as connection:
+            connection.settimeout(3)
+            connection.connect((address, HEARTBEAT_PORT))
+            return int(connection.recv(32))
     except (OSError, ValueError):
         return None
 
 
-def load_tls(authority, identity):
+def serve_heartbeats(state):
+    """Reads nothing, and waits for no peer: the count fits into any socket's buffer."""
+    while True:
+        with contextlib.suppress(OSError), state.listener.accept()[0] as connection:
+            connection.send(b"%d\n" % state.heartbeats, socket.MSG_DONTWAIT)
+
+
+def load_peer_tls():
     tls = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     tls.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
-    tls.load_verify_locations(f"{PKI}/{authority}.crt")
-    tls.load_cert_chain(f"{PKI}/{identity}.crt", f"{PKI}/{identity}.key")
+    tls.load_verify_locations(f"{PKI}/peer-ca.crt")
+    tls.load_cert_chain(f"{PKI}/peer.crt", f"{PKI}/peer.key")
     return tls
 
 
 def load_cluster():
-    """This member's address, the voters as its own etcd lists them, and the certificate with which to ask them."""
+    """This member's address, and the voters as its own etcd lists them."""
     own = Path("/etc/etcd/etcd.env").read_text().partition("ETCD_INITIAL_ADVERTISE_PEER_URLS=https://")[2].partition(":")[0]
     # The peer port may take 5 s to close a connection after its answer.
-    voters = list_voters(fetch_page(own, PEER_PORT, "/members", load_tls("peer-ca", "peer"), timeout=10))
-    return SimpleNamespace(own=own, voters=voters, tls=load_tls("client-ca", "agent"))
+    voters = list_voters(fetch_page(own, PEER_PORT, "/members", load_peer_tls(), timeout=10))
+    return SimpleNamespace(own=own, voters=voters)
 
 
 def find_device(mount):
@@ -116,13 +119,14 @@ def probe_root_disk(state):
         time.sleep(PROBE_SECONDS)
 
 
-def send_heartbeats(state):
+def count_heartbeats(state):
     while True:
         # If a disk fails or etcd is down, the missing heartbeat says so.
         with contextlib.suppress(OSError):
             read_first_block(find_device(DATA_MOUNT))
             read_first_block(state.root)
             fetch_page("127.0.0.1", METRICS_PORT, "/readyz/serializable_read")
+            state.heartbeats += 1
         time.sleep(PROBE_SECONDS)
 
 
@@ -160,7 +164,7 @@ def wait_until_reset_is_due(state):
         time.sleep(ROUND_SECONDS)
         cluster = state.cluster
         if cluster and read_progress(state) == progress:
-            readings.append({address: fetch_heartbeats(address, cluster.tls) for address in cluster.voters if address != cluster.own})
+            readings.append({address: fetch_heartbeats(address) for address in cluster.voters if address != cluster.own})
         # The disk may have answered while the members were asked.
         before, progress = progress, read_progress(state)
         if progress != before:
@@ -174,20 +178,28 @@ def exit_after_crash(crash):
     os._exit(1)
 
 
+def start_threads(address):
+    listener = socket.create_server((address, HEARTBEAT_PORT))
+    state = SimpleNamespace(root=find_device("/"), listener=listener, answers=0, heartbeats=0, cluster=None)
+    # A thread's whole stack is locked, 8 MiB by default.
+    threading.stack_size(2**18)
+    threading.excepthook = exit_after_crash
+    for task in (probe_root_disk, count_heartbeats, serve_heartbeats, follow_changes):
+        threading.Thread(target=task, args=[state], daemon=True).start()
+    return state
+
+
 def main():
     if subprocess.run(["systemd-detect-virt", "--container"], capture_output=True).stdout != b"none\n":
         sys.exit("this may be a container, in which a reset would hit the host")
     console, sysrq = os.open("/dev/kmsg", os.O_WRONLY), os.open("/proc/sysrq-trigger", os.O_WRONLY)
-    state = SimpleNamespace(root=find_device("/"), answers=0, cluster=None)
+    # From now on, `status` expects the port to be open.
+    Path(STARTED_FILE).touch()
     current_and_future = 3
     if ctypes.CDLL(None, use_errno=True).mlockall(current_and_future) != 0:
         sys.exit(f"cannot lock the memory: {os.strerror(ctypes.get_errno())}")
-    # A thread's whole stack is locked, 8 MiB by default.
-    threading.stack_size(2**18)
-    threading.excepthook = exit_after_crash
-    for task in (probe_root_disk, send_heartbeats, follow_changes):
-        threading.Thread(target=task, args=[state], daemon=True).start()
-    wait_until_reset_is_due(state)
+    # A new machine does not know the member's address yet. The security group admits only members.
+    wait_until_reset_is_due(start_threads("0.0.0.0"))
     os.write(console, RESET_MESSAGE)
     # Unlike reboot(2), this waits for no device. etcd has synced all that it has acknowledged.
     os.write(sysrq, b"b")

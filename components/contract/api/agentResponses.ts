@@ -88,6 +88,14 @@ export const statusResponseSchema = z.object({
   /** Memory was nearly used up within the last minute, or since etcd was last up. */
   isMemoryLow: z.boolean().optional(),
   isRootDiskFull: z.boolean().optional(),
+  /** Present if the root-disk watch has started in this boot, and so should serve its heartbeats. */
+  rootDiskWatch: z
+    .object({
+      isListening: z.boolean(),
+      /** The other voters whose heartbeat port this member cannot reach, for whatever reason. */
+      unreachableMembers: z.array(z.string()),
+    })
+    .optional(),
   /** The agent's unit does not run, so `agent` is its state from before that. */
   isAgentStopped: z.boolean().optional(),
   /** `healthy`, or the reason why the member is unhealthy; null in a saved status. */

@@ -6,4 +6,6 @@ export const tcpPorts = {
   peer: 2380,
   /** Serves metrics and /readyz without TLS; open to the load balancer and to `scrapeCidrs`. */
   metrics: 2381,
+  /** The root-disk watch serves its count of heartbeats; open only to members. */
+  heartbeat: 2382,
 } as const;

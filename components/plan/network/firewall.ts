@@ -125,6 +125,7 @@ export function buildFirewallRules(options: FirewallOptions): FirewallRule[] {
   return [
     ...allowBetweenGroups("members", "members", "client", tcpPorts.client),
     ...allowBetweenGroups("members", "members", "peer", tcpPorts.peer),
+    ...allowBetweenGroups("members", "members", "heartbeat", tcpPorts.heartbeat),
     ...allowBetweenGroups("balancer", "members", "client", tcpPorts.client),
     ...allowBetweenGroups("balancer", "members", "readyz", tcpPorts.metrics),
     ...allowBetweenGroups("clients", "members", "client", tcpPorts.client),

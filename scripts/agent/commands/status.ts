@@ -32,6 +32,7 @@ import { describeKeptFolders } from "../decisions/recovery/setAsideExpiry.ts";
 import { hasDefragmentationFile } from "../upkeep/defragment.ts";
 import { readNoSpaceState, readUpkeepState, type UpkeepState } from "../upkeep/upkeepState.ts";
 import { queryEtcdStatus } from "./etcdStatus.ts";
+import { probeHeartbeatPorts } from "./rootDiskWatchStatus.ts";
 import { getDnsFailure } from "../adapters/aws/dns.ts";
 import { fullRootDiskMessage, isRootDiskFull } from "../adapters/os/rootDisk.ts";
 import { readCrashHistory } from "../adapters/machine/crashes.ts";
@@ -130,6 +131,9 @@ export async function collectMachineStatus(): Promise<MachineStatus> {
   const failedPid = await settle("connections", readFileIfExists(paths.failedDisconnect));
   const connectionLimit =
     etcd.role && (await settle("connectionLimit", findConnectionsAtLimit(config.address)));
+  // Without a quorum, the status is slow already, and the peers are silent for another reason.
+  const peers = etcd.health === "healthy" ? etcd.etcdMembers : [];
+  const rootDiskWatch = await probeHeartbeatPorts(config.address, peers);
   const notices = [
     connectionLimit === undefined ? [] : describeConnectionLimit(connectionLimit),
     failedPid === String(service?.pid)
@@ -163,6 +167,7 @@ export async function collectMachineStatus(): Promise<MachineStatus> {
     quotaBytes: getQuotaBytes(config),
     isCertificateExpired: expiry === undefined ? undefined : expiry < Date.now(),
     ...(isRootFull && { isRootDiskFull: true }),
+    ...(rootDiskWatch && { rootDiskWatch }),
     ...(isMemoryLow && { isMemoryLow }),
     ...(areClientsBlocked() && { areClientsBlocked: true }),
     ...volume?.facts,

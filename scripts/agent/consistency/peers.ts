@@ -1,10 +1,9 @@
 /** Calls to the other members, for when this machine's own etcd cannot answer. */
 
-import { connect } from "node:net";
-
 import { tcpPorts } from "../../../components/contract/names/ports.ts";
 import { withEtcdClient, type ClientTls, type EtcdEndpoint } from "../adapters/etcd/client.ts";
 import { describeError } from "../adapters/os/log.ts";
+import { isPortOpen } from "../adapters/os/tcpPort.ts";
 import {
   findMemberByPeerUrl,
   type MemberList,
@@ -135,23 +134,4 @@ export async function isAnyEtcdListening(addresses: readonly string[]): Promise<
     [tcpPorts.client, tcpPorts.peer].map((port) => isPortOpen(address, port)),
   );
   return (await Promise.all(tries)).some(Boolean);
-}
-
-function isPortOpen(address: string, port: number): Promise<boolean> {
-  return new Promise((resolve) => {
-    const socket = connect({ host: address, port });
-    const answer = (value: boolean): void => {
-      socket.destroy();
-      resolve(value);
-    };
-    socket.setTimeout(1000, () => {
-      answer(false);
-    });
-    socket.once("connect", () => {
-      answer(true);
-    });
-    socket.once("error", () => {
-      answer(false);
-    });
-  });
 }

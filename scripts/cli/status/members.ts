@@ -10,6 +10,7 @@ import type { StackMember } from "../stack/outputs.ts";
 import { formatTimeAgo } from "../terminal/table.ts";
 import { getAwsClientConfig, formatAwsCommand } from "../aws/credentials.ts";
 import type { DeletedResource } from "../aws/deletedResources.ts";
+import { listRootDiskWatchNotes } from "./rootDiskWatch.ts";
 
 type AgentStatusAnswer = AgentResponse<"status">;
 
@@ -66,6 +67,7 @@ export interface MemberStatusRow {
   /** Memory was nearly used up within the last minute, or since etcd was last up. */
   readonly isMemoryLow?: boolean;
   readonly isRootDiskFull?: boolean;
+  readonly rootDiskWatch?: AgentStatusAnswer["rootDiskWatch"];
   readonly isAgentStopped?: boolean;
   /** `healthy`, or the reason why the member is not. */
   readonly health: string;
@@ -153,6 +155,7 @@ export function buildMemberStatusRow(
     isCertificateExpired: known.isCertificateExpired ?? false,
     ...(known.isMemoryLow === true && { isMemoryLow: true }),
     ...(known.isRootDiskFull === true && { isRootDiskFull: true }),
+    ...(known.rootDiskWatch && { rootDiskWatch: known.rootDiskWatch }),
     ...(known.isAgentStopped === true && { isAgentStopped: true }),
     health: typeof facts === "string" ? `${silent}${facts}` : (facts.health ?? "unknown"),
     agent: known.agent ?? null,
@@ -274,6 +277,7 @@ export function listStatusNotes(rows: readonly MemberStatusRow[], now: number): 
     ),
     ...waits,
     ...notices,
+    ...listRootDiskWatchNotes(rows),
     ...listDivergedCopyNotes(rows),
     ...formatUpkeepNotes(rows, now),
   ];

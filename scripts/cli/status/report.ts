@@ -12,6 +12,7 @@ import type {
   ClusterStatusFacts,
 } from "./diagnosis.ts";
 import { pickNewest, listDivergedCopyNotes, listFactNotes, listStatusNotes } from "./members.ts";
+import { listRootDiskWatchNotes } from "./rootDiskWatch.ts";
 import { describeQuorum, listMembershipNotes } from "./quorum.ts";
 import { addStackFlagsToCommands } from "../stack/suggestedCommands.ts";
 import { getTargetCluster } from "../stack/target.ts";
@@ -238,6 +239,7 @@ export function formatStatusDetails(
     ...(verbose
       ? listStatusNotes(members, now).map(fillCommandPlaceholders)
       : [
+          ...listRootDiskWatchNotes(members).map(fillCommandPlaceholders),
           ...listDivergedCopyNotes(members).map(fillCommandPlaceholders),
           ...formatBackupSummary(members, now),
         ]),

@@ -111,7 +111,7 @@ test("the bastion offers no SHA-1 MAC either", async () => {
   assert.match(stdout, /^macs (?!.*sha1).*hmac-sha2-256/m);
 });
 
-test("connections: from a member to another, 2379 and 2380; from a client of the bastion's, 2379 and SSH; nothing else", async () => {
+test("connections: from a member to another, 2379, 2380 and 2382; from a client of the bastion's, 2379 and SSH; nothing else", async () => {
   const [m1, m2] = await lab.members();
   assert.ok(m1 && m2);
   const bastion = (await listLabMachines()).find(
@@ -121,11 +121,25 @@ test("connections: from a member to another, 2379 and 2380; from a client of the
   const from = async (pid: number, to: string): Promise<Record<string, string>> =>
     Object.fromEntries(
       await Promise.all(
-        [22, 2379, 2380, 2381].map(async (port) => [port, await connect(pid, to, port)] as const),
+        [22, 2379, 2380, 2381, 2382].map(
+          async (port) => [port, await connect(pid, to, port)] as const,
+        ),
       ),
     );
-  const dropped = { 22: "dropped", 2379: "dropped", 2380: "dropped", 2381: "dropped" };
-  assert.deepEqual(await from(pidOf(m1), m2.address), { ...dropped, 2379: "open", 2380: "open" });
+  const dropped = {
+    22: "dropped",
+    2379: "dropped",
+    2380: "dropped",
+    2381: "dropped",
+    2382: "dropped",
+  };
+  // The root-disk watch does not run in a container, so nothing listens on its port.
+  assert.deepEqual(await from(pidOf(m1), m2.address), {
+    ...dropped,
+    2379: "open",
+    2380: "open",
+    2382: "refused",
+  });
   // The bastion bears the clients' group as well: operators run etcdctl there.
   assert.deepEqual(await from(bastion.leaderPid, m1.address), {
     ...dropped,

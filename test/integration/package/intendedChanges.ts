@@ -43,6 +43,18 @@ const changesByLastRelease: Readonly<Record<string, readonly Intended[]>> = {
   ad63fc8: [
     {
       op: "create",
+      type: "aws:vpc/securityGroupIngressRule:SecurityGroupIngressRule",
+      names: /-members-from-members-heartbeat$/,
+      reason: "members read each other's heartbeats on a port of the root-disk watch",
+    },
+    {
+      op: "create",
+      type: "aws:vpc/securityGroupEgressRule:SecurityGroupEgressRule",
+      names: /-members-to-members-heartbeat$/,
+      reason: "the same",
+    },
+    {
+      op: "create",
       type: "aws:cloudwatch/metricAlarm:MetricAlarm",
       names: /-values-damaged$/,
       reason: "the owner hears of a survivor's damaged values",

@@ -6,6 +6,7 @@ import { join } from "node:path";
 
 import { dataVolumeMountPoint } from "../../../components/contract/names/machinePaths.ts";
 import { tcpPorts } from "../../../components/contract/names/ports.ts";
+import { paths } from "../../../scripts/agent/adapters/os/paths.ts";
 
 const folder = join(import.meta.dirname, "../../../scripts/machine");
 
@@ -19,7 +20,7 @@ print(json.dumps(eval(sys.argv[2], {**runpy.run_path(sys.argv[1]), "input": json
 
 /**
  * Each string is a peer, with a character for each reading: `+` has new heartbeats, `=` has none,
- * `?` does not answer, and `0` has restarted its etcd. Returns the first reading that resets.
+ * `?` does not answer, and `0` has restarted its watch. Returns the first reading that resets.
  */
 function findReset(peers: readonly string[]): unknown {
   const readCount = (history: string): number | null =>
@@ -43,7 +44,7 @@ describe("a hanging root disk", () => {
     ["both peers are healthy", [healthy, healthy], 13],
     ["three of four peers are healthy", [healthy, stalled, healthy, healthy], 13],
     ["the peers recovered two minutes ago", Array(2).fill(`=====${beat(25)}`), 17],
-    ["a peer has restarted its etcd", [healthy, `++++0${beat(25)}`], 17],
+    ["a peer has restarted its watch", [healthy, `++++0${beat(25)}`], 17],
     ["a peer has missed a round", [healthy, `++++?${beat(25)}`], 18],
   ])("resets the machine if %s", (_name, peers: string[], reading) => {
     expect(findReset(peers)).toBe(reading);
@@ -66,20 +67,6 @@ describe("a hanging root disk", () => {
   });
 });
 
-it("takes neither the balancer's checks nor the agent's for heartbeats", () => {
-  const metrics = [
-    ["linearizable_read", "error", "readyz", "7"],
-    ["linearizable_read", "success", "readyz", "1e+06"],
-    ["non_learner", "success", "readyz", "50"],
-    ["serializable_read", "success", "livez", "900"],
-    ["serializable_read", "success", "readyz", "1.00001e+06"],
-  ].map(
-    ([name, status, type, count]) =>
-      `etcd_server_healthchecks_total{name="${name}",status="${status}",type="${type}"} ${count}\n`,
-  );
-  expect(evaluatePython("count_heartbeats(input.encode())", metrics.join(""))).toBe(3);
-});
-
 it("does not count learners as voters", () => {
   const members = [
     { peerURLs: ["https://10.0.0.1:2380"] },
@@ -88,12 +75,15 @@ it("does not count learners as voters", () => {
   expect(evaluatePython("list_voters(input)", JSON.stringify(members))).toEqual(["10.0.0.1"]);
 });
 
-it("has the contract's ports and mount point", () => {
-  expect(evaluatePython("[CLIENT_PORT, PEER_PORT, METRICS_PORT, DATA_MOUNT]")).toEqual([
-    tcpPorts.client,
+it("has the contract's ports and mount point, and the agent's path", () => {
+  expect(
+    evaluatePython("[PEER_PORT, METRICS_PORT, HEARTBEAT_PORT, DATA_MOUNT, STARTED_FILE]"),
+  ).toEqual([
     tcpPorts.peer,
     tcpPorts.metrics,
+    tcpPorts.heartbeat,
     dataVolumeMountPoint,
+    paths.rootDiskWatchStarted,
   ]);
 });
 

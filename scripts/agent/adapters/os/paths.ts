@@ -137,6 +137,8 @@ export const paths = {
   bootId: "/proc/sys/kernel/random/boot_id",
   /** systemd creates this file if the machine is a container. */
   container: `${agentRootFolder}/run/systemd/container`,
+  /** root-disk-watch.py creates this file when it starts, which it never does in a container. */
+  rootDiskWatchStarted: `${agentRootFolder}/run/etcd-root-disk.started`,
   /** Debian's packages create this file when they need a reboot. */
   rebootRequired: `${agentRootFolder}/run/reboot-required`,
   aptGet: `${agentRootFolder}/usr/bin/apt-get`,

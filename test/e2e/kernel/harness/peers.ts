@@ -3,14 +3,16 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import https from "node:https";
+import net from "node:net";
 import { execa } from "execa";
+import { tcpPorts } from "../../../../components/contract/names/ports.ts";
 import type { Member } from "./member.ts";
 import { instance, peerAddresses } from "./qemu.ts";
 
 export interface Peers {
-  /** While it is set, their etcds answer, also the balancer's checks, but get no heartbeats. */
+  /** While it is set, they answer, but their counts of heartbeats stand still. */
   areStalled: boolean;
-  /** How often they were asked for their metrics. */
+  /** How often they were asked for their heartbeats. */
   requests: number;
 }
 
@@ -34,23 +36,19 @@ export async function runWithPeers<T>(
   const peers: Peers = { areStalled: false, requests: 0 };
   let heartbeats = 0;
   const timer = setInterval(() => (heartbeats += peers.areStalled ? 0 : 1), 3000);
-  const formatCount = (name: string, count: number): string =>
-    `etcd_server_healthchecks_total{name="${name}",status="success",type="readyz"} ${count}\n`;
-  const renderMetrics = (): string =>
-    formatCount("linearizable_read", (peers.requests += 1)) +
-    formatCount("serializable_read", peers.requests + heartbeats);
   const members = JSON.stringify(voters.map((each) => ({ peerURLs: [`https://${each}:2380`] })));
-  const servers: https.Server[] = [];
+  const memberList = https.createServer(tls, (_request, response) => response.end(members));
+  const counters: net.Server[] = [];
   for (const address of peerAddresses) {
     await execa("ip", ["address", "replace", `${address}/32`, "dev", "lo"]);
-    for (const port of [2379, 2380]) {
-      const server = https.createServer(tls, (_request, response) => {
-        response.end(port === 2379 ? renderMetrics() : members);
-      });
-      servers.push(server);
-      await once(server.listen(port, address), "listening");
-    }
+    const counter = net.createServer((socket) => {
+      peers.requests += 1;
+      socket.on("error", () => socket.destroy()).end(`${heartbeats}\n`);
+    });
+    counters.push(counter);
+    await once(counter.listen(tcpPorts.heartbeat, address), "listening");
   }
+  await once(memberList.listen(tcpPorts.peer, peerAddresses[0]), "listening");
   try {
     const rule = `-p tcp -d ${instance.address} --dport 2380 -j DNAT --to ${peerAddresses[0]}`;
     await member.run(`iptables -t nat -A OUTPUT ${rule}`);
@@ -60,6 +58,7 @@ export async function runWithPeers<T>(
     return result;
   } finally {
     clearInterval(timer);
-    for (const server of servers) server.close().closeAllConnections();
+    memberList.close().closeAllConnections();
+    for (const counter of counters) counter.close();
   }
 }

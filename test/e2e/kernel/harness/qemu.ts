@@ -36,7 +36,7 @@ const accelerator = [
 function listQemuArguments(): string[] {
   const uuid = "ec200000-0000-4000-8000-000000000001";
   const drive = `if=none,cache=unsafe,throttling.iops-total=${gp3Limits.iops},throttling.bps-total=${gp3Limits.bps}`;
-  const ports = [22, 2379].map((port) => `hostfwd=tcp:127.0.0.1:${port}-:${port}`).join();
+  const ports = [22, 2379, 2382].map((port) => `hostfwd=tcp:127.0.0.1:${port}-:${port}`).join();
   return [
     accelerator,
     ["-m", String(instance.memoryMiB), "-nodefaults", "-display", "none", "-qmp", "stdio"],
@@ -59,7 +59,7 @@ export interface Qemu {
   readonly kill: () => Promise<void>;
 }
 
-/** Starts QEMU on the disks in `folder`/disks. SSH and etcd are forwarded from loopback. */
+/** Starts QEMU on the disks in `folder`/disks. Loopback leads to SSH, etcd and the heartbeats. */
 export async function startQemu(folder: string): Promise<Qemu> {
   // QEMU ends with this process, even if that is killed.
   const args = ["--pdeathsig=KILL", "qemu-system-x86_64", ...listQemuArguments()];

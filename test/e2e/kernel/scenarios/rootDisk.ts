@@ -1,6 +1,8 @@
 /** The root disk stops answering, which resets the machine only while the others' disks answer. */
 
 import assert from "node:assert/strict";
+import { statusResponseSchema } from "../../../../components/contract/api/agentResponses.ts";
+import { readHeartbeats } from "../../../support/heartbeats.ts";
 import { until } from "../../../support/poll.ts";
 import { stepSeconds } from "../harness/guest.ts";
 import type { Member } from "../harness/member.ts";
@@ -39,16 +41,11 @@ async function expectNoReset(member: Member, act: () => Promise<void>): Promise<
   return { writes };
 }
 
-/** The heartbeats that the guest's real etcd shows to another member within ten seconds. */
+/** The heartbeats that the guest shows to another member within ten seconds. */
 async function countOwnHeartbeats(member: Member): Promise<number> {
-  const script = `import runpy, time
-watch = runpy.run_path("${program}")
-read = lambda: watch["fetch_heartbeats"]("${instance.address}", watch["load_tls"]("client-ca", "agent"))
-before = read()
-time.sleep(10)
-after = read()
-print(0 if None in (before, after) else after - before)`;
-  return Number(await member.run(`python3 -I -S -c '${script}'`));
+  const before = await readHeartbeats("127.0.0.1");
+  await member.run("sleep 10");
+  return (await readHeartbeats("127.0.0.1")) - before;
 }
 
 /** A stalled guest cannot be asked, and its clock may run slower than the host's. */
@@ -89,6 +86,8 @@ export function resetByStall(member: Member, disks: Disks): Promise<object> {
 export async function stallSingleMember(member: Member): Promise<object> {
   await expectVoters(member, [instance.address]);
   assert.ok((await countOwnHeartbeats(member)) >= 2);
+  const status = statusResponseSchema.parse(JSON.parse(await member.run("etcd-agent status")));
+  assert.deepEqual(status.rootDiskWatch, { isListening: true, unreachableMembers: [] });
   const locked = await member.run(
     "grep VmLck /proc/$(systemctl show -P MainPID etcd-root-disk)/status",
   );
@@ -102,9 +101,17 @@ export async function stallSingleMember(member: Member): Promise<object> {
   return { locked, ...(await expectNoReset(member, stall)) };
 }
 
+/** The guest's port answers from memory meanwhile, with a count that stands still. */
 export function stallForMinute(member: Member): Promise<object> {
   return runWithPeers(member, (peers) =>
-    expectNoReset(member, () => stallDisks(member, ["root"], () => waitForRounds(peers, 6))),
+    expectNoReset(member, () =>
+      stallDisks(member, ["root"], async () => {
+        await waitForRounds(peers, 2);
+        const before = await readHeartbeats("127.0.0.1");
+        await waitForRounds(peers, 4);
+        assert.equal(await readHeartbeats("127.0.0.1"), before);
+      }),
+    ),
   );
 }
 

@@ -40,14 +40,14 @@ export const networkControls: readonly Control<DeclaredResources>[] = [
   },
   {
     id: "one-port-a-rule",
-    what: "in the cluster's own VPC every rule allows one TCP port, from one source or to one destination: 2379 (clients), 2380 (peers), 2381 (health checks), 22 (SSH) or 443 (AWS)",
+    what: "in the cluster's own VPC every rule allows one TCP port, from one source or to one destination: 2379 (clients), 2380 (peers), 2381 (health checks), 2382 (heartbeats), 22 (SSH) or 443 (AWS)",
     sources: ["this project"],
     check: (resources) =>
       checkEachResource(resources, [resourceTypes.ingress, resourceTypes.egress], {
         TCP: (one) => one.inputs["ipProtocol"] === "tcp",
         "one port": (one) => one.inputs["fromPort"] === one.inputs["toPort"],
         "one of ours": (one) =>
-          [22, 443, 2379, 2380, 2381].includes(Number(one.inputs["fromPort"])),
+          [22, 443, 2379, 2380, 2381, 2382].includes(Number(one.inputs["fromPort"])),
         "one peer": (one) =>
           ["cidrIpv4", "referencedSecurityGroupId", "prefixListId"].filter(
             (peer) => one.inputs[peer] !== undefined,
@@ -66,7 +66,7 @@ export const networkControls: readonly Control<DeclaredResources>[] = [
   },
   {
     id: "ssh-from-the-bastion",
-    what: "a member's SSH port is open only to the bastion, and its peer port only to members",
+    what: "a member's SSH port is open only to the bastion, and its peer and heartbeat ports only to members",
     sources: ["this project"],
     check: (resources) => {
       const ingressRules = filterByType(resources, resourceTypes.ingress);
@@ -88,7 +88,7 @@ export const networkControls: readonly Control<DeclaredResources>[] = [
           .filter(([, peer]) => peer !== group(part))
           .map(([name]) => `${name} is not from ${part}`);
       };
-      return [...wrong(22, "bastion"), ...wrong(2380, "members")];
+      return [...wrong(22, "bastion"), ...wrong(2380, "members"), ...wrong(2382, "members")];
     },
     mutants: {
       "SSH from clients": (resources) =>
@@ -103,6 +103,12 @@ export const networkControls: readonly Control<DeclaredResources>[] = [
         "referencedSecurityGroupId",
         "sg-balancer",
         /members-from-members-peer/,
+      ),
+      "heartbeats for the balancer": withInput(
+        resourceTypes.ingress,
+        "referencedSecurityGroupId",
+        "sg-balancer",
+        /members-from-members-heartbeat/,
       ),
       "SSH from an address as well": (resources) => {
         const { inputs } =

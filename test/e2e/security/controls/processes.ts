@@ -59,7 +59,7 @@ export const processControls: readonly Control<Facts>[] = [
   },
   {
     id: "listeners",
-    what: "over TCP, sshd listens on port 22, and etcd on 2379, 2380 and 2381, only on the machine's address and on loopback. The agent opens no port. [Debian's image adds a resolver](#the-lab-and-ec2)",
+    what: "over TCP, sshd listens on port 22, and etcd on 2379, 2380 and 2381, only on the machine's address and on loopback. The agent opens no port. [On EC2, the root-disk watch and a resolver listen too](#the-lab-and-ec2)",
     sources: ["this project"],
     check: ({ listeners, address }) => {
       const wanted = [
