@@ -14,6 +14,7 @@ import type { Cluster } from "../faults/harness/cluster.ts";
 import { etcdctl, memberNow, on } from "../faults/harness/machine.ts";
 import { untilAged } from "../faults/harness/volumes.ts";
 import { must, run } from "../lab/support.ts";
+import { untilTargetIs } from "../lab/targetHealth.ts";
 import type { RollStack } from "../rolls/harness/stack.ts";
 import { prepareEtcdctl, type Probe } from "./clients.ts";
 
@@ -193,12 +194,34 @@ async function assertWindowIsClosedToClients(scene: Scene, since: number): Promi
   assert.deepEqual(probe.listAnswersSince(since), []);
 }
 
+/** Every etcd has a quorum, so only the block can fail the checks. One member's agent is frozen. */
+async function assertBalancerAvoidsBlockedMembers({ cluster }: Scene): Promise<void> {
+  const [frozen = assert.fail()] = (await cluster.roles()).followers;
+  const signalAgent = async (signal: string) =>
+    on(frozen, ["systemctl", "kill", "--kill-whom=main", `--signal=${signal}`, "agent-boot"]);
+  await signalAgent("STOP");
+  try {
+    for (const member of await cluster.members()) {
+      await eventually(async () => {
+        const { stdout } = await on(member, ["ip", "rule", "list", "priority", "2380"]);
+        assert.match(stdout, /sport 2381 blackhole/);
+      }, 60);
+      await untilTargetIs(member.address, "unhealthy");
+      const url = `http://${member.address}:2381/readyz`;
+      assert.equal((await on(member, ["curl", "-sf", "-m", "10", url])).stdout.trim(), "ok");
+    }
+  } finally {
+    await signalAgent("CONT");
+  }
+}
+
 export async function rebootInWindow(scene: Scene): Promise<void> {
   const { cluster } = scene;
   try {
     await openWindow(scene);
     const since = Date.now();
     await assertWindowIsClosedToClients(scene, since);
+    await assertBalancerAvoidsBlockedMembers(scene);
     // Only the leader's agent turns access control on, so the window outlasts a follower's reboot.
     const [before = assert.fail()] = (await cluster.roles()).followers;
     await on(before, [
@@ -217,6 +240,7 @@ export async function rebootInWindow(scene: Scene): Promise<void> {
     for (const member of await cluster.members()) await on(member, ["sh", "-ec", releaseLock]);
   }
   await cluster.runCli("verify");
+  for (const { address } of await cluster.members()) await untilTargetIs(address, "healthy");
   await assertUsers(scene);
 }
 

@@ -63,6 +63,11 @@ describe("etcd.service", () => {
     expect(etcd.get("Unit.StartLimitIntervalSec")).toEqual(["0"]);
   });
 
+  it("starts the watch for a lasting block of clients", () => {
+    expect(etcd.get("Unit.Wants")).toEqual(["etcd-blocked.path"]);
+    expect(unit("etcd-blocked.path").get("Path.PathExists")).toEqual([paths.clientsBlocked]);
+  });
+
   it("is not root and cannot become it", () => {
     expect(etcd.get("Service.User")).toEqual(["etcd"]);
     expect(etcd.get("Service.CapabilityBoundingSet")).toEqual([""]);

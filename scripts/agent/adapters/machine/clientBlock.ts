@@ -2,6 +2,8 @@
  * Keeps clients away from this member's etcd, with routing rules that drop its answers from the
  * client port. `ip` is on every image, which no packet filter is. The rules outlast restarts of
  * etcd and of the agent. After a reboot, etcd starts only with the agent's permit.
+ * etcd-blocked.service fails the load balancer's health check once `paths.clientsBlocked` is 30 s
+ * old, so a block that goes on must leave that file's time as it is.
  */
 
 import { existsSync } from "node:fs";

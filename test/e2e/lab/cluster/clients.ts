@@ -6,12 +6,12 @@ import { copyFileSync, readFileSync, rmSync, statSync, writeFileSync } from "nod
 import { join } from "node:path";
 import { test } from "node:test";
 import { EC2 } from "@aws-sdk/client-ec2";
-import { ElasticLoadBalancingV2 } from "@aws-sdk/client-elastic-load-balancing-v2";
 import { labAdminCredentials, labApiEndpoint, labStateFolder } from "../../../../lab/paths.ts";
 import { scaleDeadline } from "../../../support/deadline.ts";
 import { ensureDefaultEtcd } from "../../../support/etcd/etcdPrograms.ts";
 import { waitFor } from "../../../support/poll.ts";
 import { control, inside, memberNamed, must } from "../support.ts";
+import { untilTargetIs } from "../targetHealth.ts";
 import { environment, etcdctl, type LabMachine, members, pki, probe } from "./shared.ts";
 
 /** Adds these tests, in their order. */
@@ -120,28 +120,13 @@ export function clientsTests(): void {
 
   test("a member that is about to stop fails the balancer's check, and still serves its clients", async () => {
     const { address, lab } = memberNamed(members, "m1");
-    const untilTarget = (wanted: string) =>
-      waitFor(`the balancer to find m1 ${wanted}`, 60, async () => {
-        const balancing = new ElasticLoadBalancingV2({
-          region: "eu-central-1",
-          endpoint: labApiEndpoint,
-          credentials: labAdminCredentials,
-        });
-        const { TargetGroups: [group] = [] } = await balancing.describeTargetGroups({});
-        const { TargetHealthDescriptions = [] } = await balancing.describeTargetHealth({
-          TargetGroupArn: group?.TargetGroupArn,
-        });
-        const target = TargetHealthDescriptions.find(({ Target }) => Target?.Id === address);
-        assert.equal(target?.TargetHealth?.State, wanted);
-        return true;
-      });
-    await untilTarget("healthy");
+    await untilTargetIs(address, "healthy");
     const started = await inside(lab.pid, ["systemctl", "start", "etcd-leaving.service"]);
     assert.equal(started.code, 0, started.stderr);
-    await untilTarget("unhealthy");
+    await untilTargetIs(address, "unhealthy");
     assert.equal((await etcdctl("endpoint", "health", "--cluster")).code, 0);
     await inside(lab.pid, ["systemctl", "stop", "etcd-leaving.service"]);
-    await untilTarget("healthy");
+    await untilTargetIs(address, "healthy");
   });
 
   test("a client without a certificate, or with one of another authority, is refused on 2379 and 2380", async () => {
