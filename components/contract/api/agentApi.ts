@@ -273,6 +273,7 @@ export const agentCommands = {
   // The limit is the longest that apt may keep the other members waiting for the update lock.
   "os-update": { timeoutSeconds: 900 },
   look: { timeoutSeconds: 60 },
+  "check-successor": { timeoutSeconds: 120 },
   // A shutdown waits this long for an S3 that does not answer.
   "upload-logs": { timeoutSeconds: 6 },
   "early-source": { timeoutSeconds: replayCommandSpec.timeoutSeconds, retriesS3: true },

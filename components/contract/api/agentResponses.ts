@@ -88,6 +88,8 @@ export const statusResponseSchema = z.object({
   /** Memory was nearly used up within the last minute, or since etcd was last up. */
   isMemoryLow: z.boolean().optional(),
   isRootDiskFull: z.boolean().optional(),
+  /** The next machine is known not to start; `notice` says why. */
+  hasNoSuccessor: z.boolean().optional(),
   /** Present if the root-disk watch has started in this boot, and so should serve its heartbeats. */
   rootDiskWatch: z
     .object({

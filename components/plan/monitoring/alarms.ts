@@ -196,9 +196,10 @@ function defineMemberAlarms({ size }: AlarmSettings): AlarmDefinition[] {
     {
       key: "waiting",
       severity: AlarmSeverity.warning,
-      meaning: "A member's agent has been waiting, refusing or failing for 15 minutes.",
+      meaning:
+        "A member's agent has been waiting, refusing or failing for 15 minutes, or knows that its machine could not be replaced.",
       action:
-        "`etcd-cluster status` shows which member, and why. Look the name of a wait up in docs/membership.md#waits-and-what-ends-them, and a refusal in docs/membership.md#what-a-refusal-needs. `failing` is an error that the agent keeps retrying: `etcd-cluster logs <name>` shows it.",
+        "`etcd-cluster status` shows which member, and why. Look the name of a wait up in docs/membership.md#waits-and-what-ends-them, and a refusal in docs/membership.md#what-a-refusal-needs. `failing` is an error that the agent keeps retrying: `etcd-cluster logs <name>` shows it. If a member `could not be replaced`, it still serves, but would not come back after a failure: follow docs/runbooks/deleted.md#a-member-could-not-be-replaced.",
       metric: "waiting",
       scope: "cluster",
       statistic: "Maximum",

@@ -252,6 +252,11 @@ export const commandHandlers: Readonly<Record<AgentCommandName, CommandHandler>>
     const { loadMachineIdentity } = await import("../adapters/machine/desiredState.ts");
     return { due: await loadMachineIdentity().then(checkUpkeepDue) };
   }),
+  "check-successor": defineHandler("check-successor", async () => {
+    const { runCheckSuccessorCommand } = await import("./checkSuccessor.ts");
+    const { loadMachineIdentity } = await import("../adapters/machine/desiredState.ts");
+    return runCheckSuccessorCommand(await loadMachineIdentity());
+  }),
   "upload-logs": defineHandler("upload-logs", async () => {
     const { uploadNewLines } = await import("../adapters/machine/logUpload.ts");
     const { loadMachineIdentity } = await import("../adapters/machine/desiredState.ts");

@@ -20,6 +20,7 @@ import { isErrno, readFileIfExists } from "../adapters/os/files.ts";
 import { loadCachedApprovedState, loadMachineIdentity } from "../adapters/machine/desiredState.ts";
 import { getQuotaBytes } from "../adapters/machine/etcdEnvironment.ts";
 import { readMachineMemoryMiB, readMemoryPeak } from "../adapters/machine/memory.ts";
+import { readSuccessorProblem } from "../adapters/machine/successorProblem.ts";
 import { readEarliestCertificateExpiry } from "../adapters/machine/tlsFiles.ts";
 import { readInstanceId } from "../adapters/aws/imds.ts";
 import { paths } from "../adapters/os/paths.ts";
@@ -28,6 +29,7 @@ import { cacheAsync, memoizeAsync } from "../adapters/os/memoize.ts";
 import { ProgramFailed, runProgram } from "../adapters/os/process.ts";
 import { EtcdServiceWatch, type ServiceState } from "../adapters/os/systemd.ts";
 import { describeStalledExpiry } from "../decisions/backup/proof.ts";
+import { describeCopyBehind } from "../upkeep/backupCopy.ts";
 import { describeKeptFolders } from "../decisions/recovery/setAsideExpiry.ts";
 import { hasDefragmentationFile } from "../upkeep/defragment.ts";
 import { readNoSpaceState, readUpkeepState, type UpkeepState } from "../upkeep/upkeepState.ts";
@@ -128,6 +130,7 @@ export async function collectMachineStatus(): Promise<MachineStatus> {
       ? `an update asks for a reboot, which follows in ${turn}, when all members are healthy`
       : "an update asks for a reboot: set rebootForUpdates, and run `pulumi up`";
   const isRootFull = (await settle("rootDisk", isRootDiskFull())) === true;
+  const successorProblem = await settle("successor", readSuccessorProblem());
   const failedPid = await settle("connections", readFileIfExists(paths.failedDisconnect));
   const connectionLimit =
     etcd.role && (await settle("connectionLimit", findConnectionsAtLimit(config.address)));
@@ -143,10 +146,12 @@ export async function collectMachineStatus(): Promise<MachineStatus> {
     isRootFull ? fullRootDiskMessage : [],
     getDnsFailure() ?? [],
     notice?.trim() ?? [],
+    successorProblem ? `it could not be replaced: ${successorProblem.reason}` : [],
     existsSync(paths.rebootRequired) ? reboot : [],
     updateFailure === undefined ? [] : `Debian's last updates failed: ${updateFailure}`,
     bootScript ?? [],
     describeStalledExpiry(upkeep?.drillTimes, config.backup.drillEveryHours, Date.now()) ?? [],
+    describeCopyBehind(upkeep?.copy, Date.now()) ?? [],
     describeKeptFolders(volume?.setAside ?? [], upkeep?.keepDays, Date.now()) ?? [],
     isMemoryLow ? `its memory in use has reached ${memoryPercent} %` : [],
     describeOversizedDatabase(volume?.database?.size ?? 0, readMachineMemoryMiB(config)) ?? [],
@@ -167,6 +172,7 @@ export async function collectMachineStatus(): Promise<MachineStatus> {
     quotaBytes: getQuotaBytes(config),
     isCertificateExpired: expiry === undefined ? undefined : expiry < Date.now(),
     ...(isRootFull && { isRootDiskFull: true }),
+    ...(successorProblem && { hasNoSuccessor: true }),
     ...(rootDiskWatch && { rootDiskWatch }),
     ...(isMemoryLow && { isMemoryLow }),
     ...(areClientsBlocked() && { areClientsBlocked: true }),

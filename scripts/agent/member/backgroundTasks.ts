@@ -17,6 +17,7 @@ import { createMemoryTick } from "./memoryWatch.ts";
 import { InstanceNoticeHandler } from "./notices.ts";
 import { createOsUpdateTick } from "./rebootWatch.ts";
 import { reportResourceLosses } from "./resourceLosses.ts";
+import { createSuccessorTick } from "./successorWatch.ts";
 import type { BackgroundTask } from "./taskRunner.ts";
 import { tickUpkeep, upkeepIntervalMs } from "./upkeepTimer.ts";
 import { probeVolumeOnce } from "./volumeWatch.ts";
@@ -66,6 +67,7 @@ export function listBackgroundTasks(
     ],
     ["do upkeep", "etcdStarted", 5000, upkeepIntervalMs, (pause) => tickUpkeep(machine, pause)],
     ["follow AWS's notices", "etcdStarted", 0, 60_000, (pause) => notices.tick(pause), "logOnce"],
+    ["check for a successor", "etcdStarted", 60_000, 120_000, createSuccessorTick(), "logOnce"],
     ["update and reboot the OS", "etcdStarted", 0, 60_000, createOsUpdateTick(machine)],
     ["save the status", "etcdStarted", 60_000, 60_000, saveStatus, "logOnce"],
     ["archive the log", "archiveOn", 0, 1000, () => archiver.tick(), "logOnce"],

@@ -15,14 +15,12 @@ import { NonRetryableError } from "../../../components/contract/util/retry.ts";
 import { isKeyUnusable } from "../../../components/contract/util/unreadableObject.ts";
 import { readPrivateKeyParameter } from "../adapters/aws/parameterStore.ts";
 import type { DesiredState, Machine } from "../adapters/machine/desiredState.ts";
+import type { BootFault, SuccessorProblem } from "../adapters/machine/successorProblem.ts";
 import { readFileIfExists } from "../adapters/os/files.ts";
 import { describeError, logLine } from "../adapters/os/log.ts";
 import { paths } from "../adapters/os/paths.ts";
 
-/** What AWS has definitely said about an image, an object or a parameter. */
-type Finding =
-  | { readonly state: "readable" | UnreadableObject["state"] }
-  | { readonly state: "keyUnusable"; readonly reason: string };
+type Finding = BootFault | { readonly state: "readable" };
 
 /**
  * A lookup that fails blocks nothing, but leaves an earlier answer standing. Otherwise a check that
@@ -31,20 +29,26 @@ type Finding =
 export class SuccessorCheck {
   readonly #machine: Machine;
   /** By image id, object key or parameter name. */
-  readonly #findings = new Map<string, Finding>();
+  readonly #findings: Map<string, Finding>;
   readonly #failing = new Set<string>();
 
-  constructor(machine: Machine) {
+  constructor(machine: Machine, knownFaults: SuccessorProblem["faults"] = {}) {
     this.#machine = machine;
+    this.#findings = new Map(Object.entries(knownFaults));
   }
 
   /** Why the member keeps its machine, with the remedy; undefined if nothing is known to be wrong. */
-  async findRefusal({ config, sha256 }: DesiredState): Promise<string | undefined> {
+  async findRefusal(desired: DesiredState): Promise<string | undefined> {
+    const problem = await this.findProblem(desired);
+    return problem && formatKeptMachine(this.#machine.member, problem.reason);
+  }
+
+  async findProblem({ config, sha256 }: DesiredState): Promise<SuccessorProblem | undefined> {
     const machine = this.#machine;
     // An update to another desired state writes the `approved` pointer anew.
     const keepsPointer = (await readFileIfExists(paths.approved))?.trim() === sha256;
     const keys = [
-      ...(keepsPointer ? await listPointerKeys(machine) : []),
+      ...(keepsPointer ? await this.#listPointerKeys() : []),
       bucketKeys.config(machine.member, sha256),
       ...Object.values(config.artifacts).map((each) => bucketKeys.artifact(each.sha256)),
     ];
@@ -75,7 +79,25 @@ export class SuccessorCheck {
         : [...keys, ...parameters]
             .map((subject) => this.#findings.get(subject))
             .find((finding) => finding?.state === "keyUnusable")?.reason;
-    return reason === undefined ? undefined : formatKeptMachine(machine.member, reason);
+    if (reason === undefined) return undefined;
+    const faults = [...images, ...keys, ...parameters].flatMap((subject) => {
+      const finding = this.#findings.get(subject);
+      return finding === undefined || finding.state === "readable"
+        ? []
+        : [[subject, finding] as const];
+    });
+    return { reason, faults: Object.fromEntries(faults) };
+  }
+
+  async #listPointerKeys(): Promise<string[]> {
+    const { bucket, member } = this.#machine;
+    const [approved, wanted] = [bucketKeys.approved(member), bucketKeys.wanted(member)];
+    const followsWanted = await bucket.get(approved).then(
+      (pointer) => pointer?.text.trim() === followWantedPointer,
+      () => this.#findings.has(wanted),
+    );
+    if (!followsWanted) this.#findings.delete(wanted);
+    return followsWanted ? [approved, wanted] : [approved];
   }
 
   async #lookUp(
@@ -97,12 +119,6 @@ export class SuccessorCheck {
 export async function requireSuccessor(machine: Machine, desired: DesiredState): Promise<void> {
   const refusal = await new SuccessorCheck(machine).findRefusal(desired);
   if (refusal !== undefined) throw new NonRetryableError(refusal);
-}
-
-async function listPointerKeys({ bucket, member }: Machine): Promise<string[]> {
-  const key = bucketKeys.approved(member);
-  const approved = await bucket.get(key).catch(() => undefined);
-  return approved?.text.trim() === followWantedPointer ? [key, bucketKeys.wanted(member)] : [key];
 }
 
 async function probeImage({ clients }: Machine, imageId: string): Promise<Finding> {

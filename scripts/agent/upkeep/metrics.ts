@@ -79,8 +79,8 @@ export interface MemberMetricValues {
   readonly valuesDamaged?: boolean;
   /** The recent peak; absent before the first sample. */
   readonly memoryUsedPercent?: number;
-  /** The name of the agent's current wait, if it is waiting. */
-  readonly wait: string | undefined;
+  /** The names of the agent's current wait, and of the repairs that the machine is waiting for. */
+  readonly waits: readonly string[];
 }
 
 const phaseMetricValues = { open: 0, rollCall: 1 } as const;
@@ -111,8 +111,8 @@ const clusterWideMetricNames = [
  * its `healthy` metric already shows the problem.
  */
 function countUnknownMetrics(facts: MemberMetricValues): number {
-  // Skip the values that are rightly absent without a wait, a drill or a log archive.
-  const known = Object.entries(facts).filter(([name]) => !/^(wait|drill.*|journal.*)$/.test(name));
+  // Skip the values that are rightly absent without a drill or a log archive.
+  const known = Object.entries(facts).filter(([name]) => !/^(drill.*|journal.*)$/.test(name));
   return facts.healthy ? known.filter(([, fact]) => fact === undefined).length : 0;
 }
 
@@ -145,7 +145,7 @@ export function buildMetricData(facts: MemberMetricValues): MetricDatum[] {
     Dimensions: [{ Name: "Cluster", Value: facts.cluster }],
   });
   const names: readonly string[] = clusterWideMetricNames;
-  const waiting = datum("waiting", "None", facts.wait !== undefined);
+  const waiting = datum("waiting", "None", facts.waits.length > 0);
   const own = [
     ...datum("healthy", "None", facts.healthy),
     ...datum("connectionsAtLimit", "Count", facts.connectionsAtLimit),
@@ -196,12 +196,12 @@ export function buildMetricData(facts: MemberMetricValues): MetricDatum[] {
     ...datum("valuesDamaged", "None", facts.valuesDamaged ?? false).map(withoutMember),
     ...datum("memoryUsed", "Percent", facts.memoryUsedPercent).map(withoutMember),
     ...own.filter(({ MetricName }) => names.includes(MetricName ?? "")).map(withoutMember),
-    ...(facts.wait === undefined
-      ? []
-      : waiting.map((each) => ({
-          ...each,
-          Dimensions: [...dimensions, { Name: "Wait", Value: facts.wait }],
-        }))),
+    ...facts.waits.flatMap((wait) =>
+      waiting.map((each) => ({
+        ...each,
+        Dimensions: [...dimensions, { Name: "Wait", Value: wait }],
+      })),
+    ),
   ];
 }
 
@@ -352,6 +352,10 @@ export function computeMetricValues(
     ),
     ...(earlier.dataLoss && { possibleDataLoss: hasRecentDataLoss(earlier.dataLoss, now) }),
     ...(view.memoryUsedPercent !== undefined && { memoryUsedPercent: view.memoryUsedPercent }),
-    wait: getAgentWaitName(view.agent) ?? (view.isRootDiskFull === true ? "rootDisk" : undefined),
+    waits: [
+      getAgentWaitName(view.agent) ?? [],
+      view.isRootDiskFull === true ? "rootDisk" : [],
+      view.hasNoSuccessor === true ? "successor" : [],
+    ].flat(),
   };
 }

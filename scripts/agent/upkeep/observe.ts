@@ -18,6 +18,7 @@ import { readAgentState, type AgentState } from "../adapters/machine/agentState.
 import type { Machine } from "../adapters/machine/desiredState.ts";
 import { areClientsBlocked } from "../adapters/machine/clientBlock.ts";
 import { readLastGoodRecord } from "../adapters/machine/goodRecord.ts";
+import { readSuccessorProblem } from "../adapters/machine/successorProblem.ts";
 import { readEarliestCertificateExpiry } from "../adapters/machine/tlsFiles.ts";
 import { describeError } from "../adapters/os/log.ts";
 import { readMemoryPeak } from "../adapters/machine/memory.ts";
@@ -49,6 +50,7 @@ export interface UpkeepObservation extends UpkeepFacts {
   readonly certificateDaysLeft: number | undefined;
   readonly memoryUsedPercent: number | undefined;
   readonly isRootDiskFull?: boolean;
+  readonly hasNoSuccessor?: boolean;
   readonly areClientsBlocked?: boolean;
   /** The number of connections, if this machine's etcd accepts no new one. */
   readonly connectionsAtLimit?: number | undefined;
@@ -99,6 +101,7 @@ export async function observeForUpkeep(
     certificateDaysLeft: await certificateDaysLeft(machine, Date.now()),
     memoryUsedPercent: await readMemoryPeak().catch(() => undefined),
     isRootDiskFull: await isRootDiskFull(),
+    hasNoSuccessor: (await readSuccessorProblem().catch(() => undefined)) !== undefined,
     areClientsBlocked: areClientsBlocked(),
     connectionsAtLimit: atLimit?.count,
     archivedAt: (await stat(paths.journal).catch(() => undefined))?.mtimeMs,

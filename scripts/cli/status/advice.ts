@@ -196,7 +196,10 @@ function suggestWarningFix(warning: ClusterWarning): {
     case "cannotLaunch":
       return {
         words: `${warning.members.join(", ")} could not be replaced`,
-        next: suggestCommand("runbook no-machine-starts", "how to let machines launch again"),
+        next: suggestCommand(
+          "runbook a-member-could-not-be-replaced",
+          "how to let machines launch again",
+        ),
       };
     case "drillFailed":
       return {

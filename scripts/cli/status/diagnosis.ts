@@ -265,7 +265,9 @@ function listClusterWarnings(
   const isExpired = expiry !== undefined && expiry.endsAt < now;
   const hasMoreMembers =
     unexpected.length > 0 || rows.some(({ memberCount = 0 }) => memberCount > rows.length);
-  const blocked = Object.keys(launchBlockers);
+  const blocked = rows
+    .filter(({ name, hasNoSuccessor }) => name in launchBlockers || hasNoSuccessor === true)
+    .map(({ name }) => name);
   return [
     ...(hasMoreMembers ? [{ kind: "membersUnexpected" } as const] : []),
     ...(isExpired ? [{ kind: "certificateExpired", name: expiry.name } as const] : []),

@@ -67,6 +67,8 @@ export interface MemberStatusRow {
   /** Memory was nearly used up within the last minute, or since etcd was last up. */
   readonly isMemoryLow?: boolean;
   readonly isRootDiskFull?: boolean;
+  /** Its agent knows that the next machine would not start; `notice` says why. */
+  readonly hasNoSuccessor?: boolean;
   readonly rootDiskWatch?: AgentStatusAnswer["rootDiskWatch"];
   readonly isAgentStopped?: boolean;
   /** `healthy`, or the reason why the member is not. */
@@ -155,6 +157,7 @@ export function buildMemberStatusRow(
     isCertificateExpired: known.isCertificateExpired ?? false,
     ...(known.isMemoryLow === true && { isMemoryLow: true }),
     ...(known.isRootDiskFull === true && { isRootDiskFull: true }),
+    ...(known.hasNoSuccessor === true && { hasNoSuccessor: true }),
     ...(known.rootDiskWatch && { rootDiskWatch: known.rootDiskWatch }),
     ...(known.isAgentStopped === true && { isAgentStopped: true }),
     health: typeof facts === "string" ? `${silent}${facts}` : (facts.health ?? "unknown"),

@@ -42,6 +42,20 @@ interface Intended {
 const changesByLastRelease: Readonly<Record<string, readonly Intended[]>> = {
   ad63fc8: [
     {
+      op: "update",
+      type: "aws:cloudwatch/metricAlarm:MetricAlarm",
+      names: /-copy-behind$/,
+      only: ["alarmDescription"],
+      reason: "its text says that expiry waits for the copy",
+    },
+    {
+      op: "update",
+      type: "aws:cloudwatch/metricAlarm:MetricAlarm",
+      names: /-waiting$/,
+      only: ["alarmDescription"],
+      reason: "its text names a member that could not be replaced",
+    },
+    {
       op: "create",
       type: "aws:vpc/securityGroupIngressRule:SecurityGroupIngressRule",
       names: /-members-from-members-heartbeat$/,

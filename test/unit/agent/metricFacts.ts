@@ -30,6 +30,6 @@ export const knownFacts: MemberMetricValues = {
   leaderChanges: 0,
   generation: 1,
   phase: "open",
-  wait: undefined,
+  waits: [],
   distrusted: {},
 };

@@ -74,7 +74,7 @@ function wellAt(minute: number, member: string, size: number): MemberMetricValue
     leaderChanges: 0,
     generation: 1,
     phase: "open",
-    wait: undefined,
+    waits: [],
     distrusted: among(member, size),
   };
 }
@@ -218,7 +218,7 @@ describe("quiet in health", () => {
       ["is healthy", { leaderChanges: 1 }],
       ["comes a minute late", "silent"],
       ["is slow", { fsyncP99: 400, commitP99: 400 }],
-      ["is from before the election", { ...dead, rosterSeen: 0, wait: "quorum" }],
+      ["is from before the election", { ...dead, rosterSeen: 0, waits: ["quorum"] }],
     ];
     test.each(firstSamples)("and whose first sample %s", (_, sample) => {
       const young: Change = (at) =>
@@ -245,7 +245,7 @@ describe("quiet in health", () => {
       (at) => (at === 3 ? { hasLeader: false, healthy: false } : {}),
     ],
     ["a member added, the next one ten minutes later", (at) => ({ memberCount: at < 10 ? 4 : 3 })],
-    ["a wait of fourteen minutes", (at) => (at < 14 ? { wait: "quorum" } : {})],
+    ["a wait of fourteen minutes", (at) => (at < 14 ? { waits: ["quorum"] } : {})],
     [
       "S3 away for half an hour: the last known backup ages",
       (at) => (at < 30 ? { backupAgeSeconds: (14 + at) * 60 } : {}),
@@ -315,7 +315,7 @@ describe("raised for its cause only", () => {
       (_, of) => (of === "m2" ? "lost" : {}),
       { "etcd-machine-or-volume-lost": 1 },
     ],
-    ["a named wait that lasts", only("m2", { wait: "rollCall" }), { "etcd-waiting": 15 }],
+    ["a named wait that lasts", only("m2", { waits: ["rollCall"] }), { "etcd-waiting": 15 }],
     [
       "an agent that cannot read etcd's metrics",
       only("m2", { fsyncP99: undefined }),

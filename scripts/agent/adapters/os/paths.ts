@@ -127,6 +127,8 @@ export const paths = {
   lossNotices: `${agentRootFolder}/var/cache/etcd-cluster/loss-notices.json`,
   /** The lost machines and volumes that this machine has noticed, one file each. */
   resourceLosses: `${agentRootFolder}/var/cache/etcd-cluster/resource-losses`,
+  /** Why no other machine could start. Not under /run, so that a reboot does not clear its alarm. */
+  successorProblem: `${agentRootFolder}/var/cache/etcd-cluster/successor-problem.json`,
   /** The step that a recovery is at, for `status`. */
   recoveryStep: `${agentRootFolder}/run/etcd-cluster/recovery-step.json`,
   /** The recent peak of the memory in use, in percent. */
@@ -218,6 +220,8 @@ export const paths = {
   historyLock: `${agentRootFolder}/run/etcd-cluster/history.lock`,
   /** Held while the keyspace is measured for an operator. */
   usageLock: `${agentRootFolder}/run/etcd-cluster/usage.lock`,
+  /** Held while the check for a safe compaction reads a snapshot. */
+  compactionLock: `${agentRootFolder}/run/etcd-cluster/compaction.lock`,
   /** Held while upkeep runs. */
   upkeepLock: `${agentRootFolder}/run/etcd-cluster/upkeep-run.lock`,
   /** Everything committed before this file's modification time is in the log archive. */

@@ -146,7 +146,7 @@ describe("metrics for CloudWatch", () => {
   });
 
   test("a wait has its name", () => {
-    const waits = output({ wait: "rollCall" }).filter((line) => line.startsWith("waiting"));
+    const waits = output({ waits: ["rollCall"] }).filter((line) => line.startsWith("waiting"));
     expect(waits).toEqual(["waiting {m1} = 1", "waiting {} = 1", "waiting {m1,rollCall} = 1"]);
   });
 });
@@ -213,7 +213,24 @@ test("notices of possible data loss that cannot be listed count as an unknown va
 test("a full root disk counts as a wait, which raises the alarm `waiting`", () => {
   const view = { machine: {}, config: config(), members: [], own: {}, isRootDiskFull: true };
   const earlier = { since: 0, counters: undefined, newestAt: 0, ownAt: 0 };
-  expect(computeMetricValues(view as never, earlier, undefined).wait).toBe("rootDisk");
+  expect(computeMetricValues(view as never, earlier, undefined).waits).toEqual(["rootDisk"]);
+});
+
+test.each([
+  [{}, ["successor"]],
+  [
+    { agent: { state: "waiting", wait: "quorum" }, isRootDiskFull: true },
+    ["quorum", "rootDisk", "successor"],
+  ],
+])("a missing successor counts as a wait, beside any other: %j", (others, names) => {
+  const view = { machine: {}, config: config(), members: [], own: {}, hasNoSuccessor: true };
+  const earlier = { since: 0, counters: undefined, newestAt: 0, ownAt: 0 };
+  const sent = buildMetricData(
+    computeMetricValues({ ...view, ...others } as never, earlier, undefined),
+  )
+    .filter(({ MetricName }) => MetricName === "waiting")
+    .map(({ Dimensions, Value }) => [Dimensions?.[2]?.Value, Value]);
+  expect(sent).toEqual([undefined, undefined, ...names].map((name) => [name, 1]));
 });
 
 test.each([

@@ -236,6 +236,11 @@ const clusters: [string, State[], string][] = [
     [{ ...healthy, isRootDiskFull: true }],
     "runbook the-root-disk-is-full",
   ],
+  [
+    "serves (1 of 1 members is up), but m1 could not be replaced",
+    [{ ...healthy, hasNoSuccessor: true }],
+    "runbook a-member-could-not-be-replaced",
+  ],
 ];
 
 for (const [summary, states, command] of clusters) {
