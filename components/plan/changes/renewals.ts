@@ -2,7 +2,6 @@
 
 import { X509Certificate } from "node:crypto";
 
-import { operatorUserName } from "../../contract/access/accessControl.ts";
 import { formatUtcDay } from "../../contract/stored/expiryMarker.ts";
 import { pruneCertificates, type LedgerCertificate } from "./revocation.ts";
 
@@ -73,9 +72,12 @@ export function updateLedgerCertificates(
   );
 }
 
-/** Where no other client exists, the application must be using the operator's certificate. */
+/**
+ * Someone has to deliver every certificate that has no parameter. That includes the operator's,
+ * which an application may use as the output `clientCertificate`.
+ */
 export function needsReminder(client: string, clients: ClientParameters): boolean {
-  return client === operatorUserName ? clients.size === 1 : clients.get(client) === undefined;
+  return clients.get(client) === undefined;
 }
 
 export interface RenewalFacts {
@@ -97,7 +99,7 @@ export function describeRenewals(facts: RenewalFacts, now: number): string | und
     const [parameter, day] = [clients.get(each.client), formatUtcDay(replaced.endsAt)];
     const task =
       parameter === undefined
-        ? `deliver it${needsReminder(each.client, clients) ? "" : " to each holder of a copy"}`
+        ? "deliver it"
         : `the client must read ${parameter}${isForGateway ? ".gateway" : ""} again`;
     const deadline =
       Date.parse(replaced.endsAt) > now

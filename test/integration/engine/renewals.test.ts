@@ -48,7 +48,7 @@ test("a renewal keeps the old certificates' days, and their expiry changes nothi
     "consumer-app": [[day], 30],
     "consumer-till": [[firstDays.get("consumer-till")], undefined],
     "gateway-till": [[firstDays.get("gateway-till")], undefined],
-    operator: [[firstDays.get("operator")], undefined],
+    operator: [[firstDays.get("operator")], 30],
   });
   const clock = join(folder, "later.cjs");
   writeFileSync(clock, "const { now } = Date; Date.now = () => now() + 100 * 86_400_000;");

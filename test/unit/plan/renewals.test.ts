@@ -72,7 +72,7 @@ async function passDays(client: string, count: number) {
 test.each([
   ["shop", [336, 357]],
   ["till", []],
-  ["operator", []],
+  ["operator", [336, 357]],
 ])("renewed on day 244, the certificate of %s raises the alarm on days %j", async (name, days) => {
   expect(await passDays(name, 400)).toMatchObject({ alarmDays: days, changeDays: [0, 244] });
 });
@@ -83,10 +83,6 @@ test("over years, only renewals change the marker, and the ledger does not grow"
     changeDays: [0, 244, 488, 732, 976],
     ledgerSize: 2,
   });
-});
-
-test("the operator's certificate counts where no other client exists", () => {
-  expect(needsReminder("operator", new Map([["operator", undefined]]))).toBe(true);
 });
 
 test.each([
@@ -143,7 +139,7 @@ test("the run names each renewed certificate and its deadline, once", async () =
     );
   expect(describeAfter(recorded)?.split("\n")).toEqual([
     "This run renews the certificates of these clients:",
-    "  operator: deliver it to each holder of a copy before 2031-01-01, when the old one expires",
+    "  operator: deliver it before 2031-01-01, when the old one expires",
     "  shop: deliver it now: the old one expired on 2030-06-15",
     "  till (gateway): the client must read /till/etcd.gateway again before 2031-01-01, when the old one expires",
     "  till: the client must read /till/etcd again before 2031-01-01, when the old one expires",
