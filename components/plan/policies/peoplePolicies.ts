@@ -23,6 +23,8 @@ export interface PeoplePolicyScope extends PolicyScope {
   readonly topicArn?: string | undefined;
 }
 
+const viewerKeyStatementId = "DecryptObjects";
+
 /**
  * Allows using the KMS key for some objects only, so that a policy such as ReadOnlyAccess opens no
  * others. A Deny would also hit a role that has the operator's policy too. Earlier releases stored
@@ -80,7 +82,7 @@ export function buildViewerPolicy(scope: PeoplePolicyScope): PolicyDocument {
       Action: "s3:GetObjectVersion",
       Resource: `${bucketArn}/${bucketKeys.events(cliEventWriter)}*`,
     },
-    allowKeyViaS3(scope, "DecryptObjects", "kms:Decrypt", readable),
+    allowKeyViaS3(scope, viewerKeyStatementId, "kms:Decrypt", readable),
     { Sid: "SeeKeyState", Effect: "Allow", Action: "kms:DescribeKey", Resource: scope.keyArn },
     ...(topicArn === undefined
       ? []
@@ -137,7 +139,8 @@ export function buildOperatorPolicy(scope: PeoplePolicyScope): PolicyDocument {
   const ownTag = { [`aws:ResourceTag/${ownerTagKeys.cluster}`]: cluster };
   const imported = objectArn(`${bucketKeys.imported("*")}*`);
   return buildPolicyDocument(
-    ...buildViewerPolicy(scope).Statement,
+    // `UseKeyForAllObjects` includes this statement, for which a managed policy has no room.
+    ...buildViewerPolicy(scope).Statement.filter(({ Sid }) => Sid !== viewerKeyStatementId),
     {
       Sid: "ReadBackups",
       Effect: "Allow",

@@ -26,8 +26,14 @@ export function buildPolicyDocument(...statements: readonly PolicyStatement[]): 
 export const maxInlinePolicyChars = 10_240;
 
 /** Counts as IAM does: without white space. */
-export function countPolicyChars(policy: PolicyDocument): number {
+export function countPolicyChars(policy: object): number {
   return JSON.stringify(policy).replace(/\s/g, "").length;
+}
+
+/** Leaves out the statements' names, which IAM does not evaluate, if the policy is too long. */
+export function shortenInlinePolicy(policy: PolicyDocument): object {
+  if (countPolicyChars(policy) <= maxInlinePolicyChars) return policy;
+  return { ...policy, Statement: policy.Statement.map((each) => ({ ...each, Sid: undefined })) };
 }
 
 /** The account, region and cluster that a policy's ARNs refer to. */

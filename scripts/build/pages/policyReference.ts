@@ -95,7 +95,7 @@ export function formatPolicyReference(): string[] {
     ),
     formatPolicySection(
       "An operator",
-      "The output `operatorPolicy` has the viewer's statements, and these.",
+      "The output `operatorPolicy` has the viewer's statements except `DecryptObjects`, and these.",
       buildOperatorAdditions(),
     ),
     formatPolicySection(

@@ -12,6 +12,7 @@ import { managedPolicyArnPattern } from "../../../components/plan/settings/schem
 import {
   countPolicyChars,
   maxInlinePolicyChars,
+  shortenInlinePolicy,
 } from "../../../components/plan/policies/policyDocument.ts";
 import { UsageError } from "../terminal/errors.ts";
 import { exitCodes, printJson } from "../terminal/output.ts";
@@ -65,9 +66,8 @@ function parseDeployScope(options: PolicyOptions): DeployScope {
 }
 
 export function runPolicyCommand(role: "deploy" | "preview", options: PolicyOptions): number {
-  const policy = (role === "deploy" ? buildDeployPolicy : buildPreviewPolicy)(
-    parseDeployScope(options),
-  );
+  const buildPolicy = role === "deploy" ? buildDeployPolicy : buildPreviewPolicy;
+  const policy = shortenInlinePolicy(buildPolicy(parseDeployScope(options)));
   const length = countPolicyChars(policy);
   if (length > maxInlinePolicyChars) {
     throw new UsageError(

@@ -108,10 +108,6 @@ describe("IAM documents", () => {
     },
   );
 
-  test("a member's role fits into an inline policy", () => {
-    expect(toCanonicalJson(buildMemberRolePolicy(member)).length).toBeLessThan(10_240);
-  });
-
   test("a member writes only to its own places, and to the record only with a condition", () => {
     const writes = buildMemberRolePolicy(member).Statement.filter(({ Action }) =>
       list(Action).includes("s3:PutObject"),

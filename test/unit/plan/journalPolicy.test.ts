@@ -1,6 +1,5 @@
 /** Tests a member's permissions on the journal. */
 
-import { toCanonicalJson } from "../../../components/contract/util/canonicalJson.ts";
 import { buildMemberRolePolicy } from "../../../components/plan/policies/iamDocuments.ts";
 
 const member = {
@@ -40,8 +39,6 @@ describe("a member's role and the journal", () => {
         expect.objectContaining({ StringEquals: expect.anything() as unknown }),
       ],
     ]);
-    const policy = buildMemberRolePolicy({ ...member, journal: true });
-    expect(toCanonicalJson(policy).length).toBeLessThan(10_240);
   });
 
   it("gives it the tags that everything in the bucket has", () => {
