@@ -144,7 +144,9 @@ export class NoSpacePreventer {
       const goal = chooseCompactionStep(forecast, { compactRevision, roomBytes, fruitlessStepsMs });
       const range = { after: compactRevision, upTo: forecast.recent.from };
       const step =
-        typeof goal === "bigint" ? ((await findSafeRevision(goal, range)) ?? "exhausted") : goal;
+        typeof goal === "bigint"
+          ? ((await findSafeRevision(config.address, goal, range)) ?? "exhausted")
+          : goal;
       if (typeof step !== "bigint") {
         this.#exhaustedRoomBytes = step === "exhausted" ? roomBytes : undefined;
         return;

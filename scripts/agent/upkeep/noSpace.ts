@@ -95,7 +95,7 @@ export class NoSpaceClearer {
       void this.#freeSpace.report(status.dbSizeBytes);
     }
     if (status !== undefined && this.#own !== undefined) {
-      await this.#guard.round(this.#own, status).catch((error: unknown) => {
+      await this.#guard.round(this.#own, status, config.address).catch((error: unknown) => {
         logLine(`cannot make the newest revision safe to compact: ${describeError(error)}`);
       });
       await this.#compactor.round(this.#own, status).catch((error: unknown) => {
@@ -200,7 +200,7 @@ export class NoSpaceClearer {
   async #makeRoom(member: NoSpaceMember, config: MemberConfig, tls: ClientTls): Promise<void> {
     const { name, address, dbBytes, quotaBytes } = member;
     const compact = (etcd: EtcdEndpoint): Promise<DatabaseUsage> =>
-      waitWhileMemberAnswers(member, tls, compactAndMeasure(etcd, dbBytes));
+      waitWhileMemberAnswers(member, tls, compactAndMeasure(etcd, dbBytes, config.address));
     let contents = await withEtcdClient(address, computeScanTimeoutMs(dbBytes), compact, tls).catch(
       (error: unknown) => {
         throw new Error(`${name} has not finished compacting: ${describeError(error)}`);
@@ -231,9 +231,13 @@ export class NoSpaceClearer {
   }
 }
 
-async function compactAndMeasure(etcd: EtcdEndpoint, dbBytes: number): Promise<DatabaseUsage> {
+async function compactAndMeasure(
+  etcd: EtcdEndpoint,
+  dbBytes: number,
+  ownAddress: string,
+): Promise<DatabaseUsage> {
   const revision = await etcd.linearizableRead();
-  const safe = await findSafeRevision(revision);
+  const safe = await findSafeRevision(ownAddress, revision);
   if (safe !== undefined) await compactAndWait(etcd, safe, dbBytes);
   const [status, keys] = await Promise.all([etcd.status(), etcd.keyCount(revision)]);
   return { dbBytes: status.dbSizeBytes, inUseBytes: status.dbInUseBytes, keys };

@@ -70,7 +70,8 @@ export class PeriodicCompactor {
     if (hasCorruptAlarm(status)) return;
 
     const { compactRevision } = await readCompactionState(config.address);
-    const safe = await findSafeRevision(expired, { after: compactRevision, upTo: expired });
+    const range = { after: compactRevision, upTo: expired };
+    const safe = await findSafeRevision(config.address, expired, range);
     if (safe !== undefined) {
       await etcd.startCompaction(safe);
       logLine(`compacting up to revision ${safe}, whose retention has ended`);

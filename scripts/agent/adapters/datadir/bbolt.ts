@@ -5,6 +5,7 @@
  */
 
 import { open, type FileHandle } from "node:fs/promises";
+import { isDeepStrictEqual } from "node:util";
 
 import { pageHeaderBytes, readFileRange, readNewestMetaPage, type BboltMeta } from "./bboltMeta.ts";
 
@@ -38,7 +39,7 @@ interface BboltPage {
   readonly offset: number;
 }
 
-/** A bbolt database whose pages are not being written to. */
+/** A bbolt database. Except in `withLive`, its pages must not be written to meanwhile. */
 export class BboltReader {
   readonly #file: FileHandle;
   readonly #size: number;
@@ -69,10 +70,11 @@ export class BboltReader {
   ): Promise<T> {
     const file = await open(path, "r");
     try {
-      const { size } = await file.stat();
       const newest = pinned ? { meta: pinned, damaged: undefined } : await readNewestMetaPage(file);
       if (typeof newest === "string") throw new MalformedDatabase(newest);
       const { meta, damaged } = newest;
+      // bbolt grows the file before it writes the meta page, so the size has to be read second.
+      const { size } = await file.stat();
       if (meta.highWater * BigInt(meta.pageSize) > BigInt(size)) {
         throw new MalformedDatabase("the file is shorter than its meta page says");
       }
@@ -80,6 +82,26 @@ export class BboltReader {
     } finally {
       await file.close();
     }
+  }
+
+  /**
+   * Reads a database that etcd is writing to. After one more commit, bbolt may reuse the pages being
+   * read, which then look damaged or, worse, valid. So a commit voids any error, and any result that
+   * the action has not proven from what it read.
+   */
+  static async withLive<T extends { readonly isProven: boolean }>(
+    path: string,
+    action: (bolt: BboltReader) => Promise<T>,
+  ): Promise<T | "overtaken"> {
+    return BboltReader.with(path, async (bolt) => {
+      const result = action(bolt);
+      const [outcome] = await Promise.allSettled([result]);
+      if (outcome.status === "fulfilled" && outcome.value.isProven) return result;
+      const now = await readNewestMetaPage(bolt.#file);
+      // A meta page that is being written can look damaged.
+      const isUnchanged = isDeepStrictEqual(now, { meta: bolt.#meta, damaged: bolt.damagedMeta });
+      return isUnchanged ? result : "overtaken";
+    });
   }
 
   /** The names of all buckets. */

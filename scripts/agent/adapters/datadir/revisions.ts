@@ -85,33 +85,56 @@ export async function copyRevisions(
   await writeBboltDatabase(file, new Map([["key", streamItems()]]));
 }
 
-/** Whether a revision deletes a key and then puts it again. */
-export async function hasRecreatedKey(file: string, revision: bigint): Promise<boolean> {
-  return BboltReader.with(file, async (bolt) => {
-    // The puts are collected first: a transaction has few of them, but may delete millions of keys.
-    const putAt = new Map<string, Buffer>();
-    for await (const { key, value } of streamItemsOfRevision(bolt, revision)) {
-      if (key.length !== tombstoneKeyBytes)
-        putAt.set(parseKeyValue(value, false).key, Buffer.from(key));
-    }
-    if (putAt.size === 0) return false;
-    for await (const { key, value } of streamItemsOfRevision(bolt, revision)) {
-      if (key.length !== tombstoneKeyBytes) continue;
-      if (putAt.get(parseKeyValue(value, false).key)?.compare(key) === 1) return true;
-    }
-    return false;
-  });
+export interface RevisionInspection {
+  /** Whether the revision deletes a key and then puts it again. */
+  readonly hasRecreatedKey: boolean;
+  /** Whether the changes that were read prove this, even if other pages of the file were reused. */
+  readonly isProven: boolean;
 }
 
-async function* streamItemsOfRevision(
+export async function inspectRevision(
   bolt: BboltReader,
   revision: bigint,
-): AsyncGenerator<{ readonly key: Buffer; readonly value: Buffer }> {
-  for await (const item of (await bolt.bucket("key"))?.from(encodeRevisionKey(revision)) ?? []) {
-    if (parseRevisionKey(item.key) !== revision) return;
-    yield item;
-  }
+): Promise<RevisionInspection> {
+  // The puts are collected first: a transaction has few of them, but may delete millions of keys.
+  const putAt = new Map<string, Buffer>();
+  const hasAllPuts = await visitChanges(bolt, revision, ({ key, value }) => {
+    if (key.length !== tombstoneKeyBytes)
+      putAt.set(parseKeyValue(value, false).key, Buffer.from(key));
+  });
+  if (putAt.size === 0) return { hasRecreatedKey: false, isProven: hasAllPuts };
+  const recreated: Buffer[] = [];
+  const hasAllDeletes = await visitChanges(bolt, revision, ({ key, value }) => {
+    if (key.length !== tombstoneKeyBytes) return;
+    const put = putAt.get(parseKeyValue(value, false).key);
+    if (put?.compare(key) === 1) recreated.push(put);
+  });
+  const hasRecreatedKey = recreated.length > 0;
+  return { hasRecreatedKey, isProven: hasRecreatedKey || (hasAllPuts && hasAllDeletes) };
 }
+
+/**
+ * Returns whether the visited changes are evidently all of the revision's: etcd numbers them from
+ * 0, and the first change of the next revision follows them.
+ */
+async function visitChanges(
+  bolt: BboltReader,
+  revision: bigint,
+  visit: (item: { readonly key: Buffer; readonly value: Buffer }) => void,
+): Promise<boolean> {
+  let [count, hasGap] = [0n, false];
+  for await (const item of (await bolt.bucket("key"))?.from(encodeRevisionKey(revision)) ?? []) {
+    const [main, sub] = [parseRevisionKey(item.key), item.key.readBigInt64BE(subRevisionOffset)];
+    if (main !== revision) return count > 0n && !hasGap && main === revision + 1n && sub === 0n;
+    hasGap ||= sub !== count;
+    count += 1n;
+    visit(item);
+  }
+  return false;
+}
+
+/** In a revision key, the change's number follows the revision and an underscore. */
+const subRevisionOffset = 9;
 
 /** The database's key for a revision's first change. */
 export function encodeRevisionKey(revision: bigint): Buffer {

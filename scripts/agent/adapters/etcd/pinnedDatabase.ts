@@ -137,6 +137,8 @@ export interface LiveSnapshotOptions {
   readonly copyFile: string;
   /** Throws unless the volume has room for that copy. */
   readonly checkRoom?: (dbBytes: number) => Promise<void>;
+  /** The size of the database at which the snapshot is given up; by default halfway to the quota. */
+  readonly maxDbBytes?: number;
 }
 
 /**
@@ -155,12 +157,16 @@ async function computeMaxDbBytes(address: string, status: MemberStatus): Promise
 /** Like `withPinnedDatabase`, but reads a copy if the database is small or has no quorum. */
 export async function withLiveSnapshot<T>(
   etcd: EtcdEndpoint,
-  { address, hasQuorum, copyFile, checkRoom }: LiveSnapshotOptions,
+  { address, hasQuorum, copyFile, checkRoom, maxDbBytes }: LiveSnapshotOptions,
   action: (bolt: BboltReader) => Promise<T>,
 ): Promise<T> {
   const status = await etcd.status();
   if (hasQuorum && status.dbSizeBytes >= minPinnedDatabaseBytes)
-    return withPinnedDatabase(etcd, action, await computeMaxDbBytes(address, status));
+    return withPinnedDatabase(
+      etcd,
+      action,
+      maxDbBytes ?? (await computeMaxDbBytes(address, status)),
+    );
   await checkRoom?.(status.dbSizeBytes);
   await saveSnapshotUnlessDefragmenting(address, copyFile);
   return BboltReader.with(copyFile, action).finally(() => rm(copyFile));

@@ -71,6 +71,7 @@ export async function assertFreeSpace(needed: Omit<DiskSpaceEstimate, "freeBytes
  */
 const workFolderLocks = {
   backup: paths.backupLock,
+  compaction: paths.compactionLock,
   drill: paths.upkeepLock,
   "early-source": paths.earlySourceLock,
   history: paths.historyLock,

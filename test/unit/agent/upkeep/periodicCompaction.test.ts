@@ -27,7 +27,7 @@ jest.mock("../../../../scripts/agent/adapters/machine/desiredState.ts", () => ({
     }),
 }));
 jest.mock("../../../../scripts/agent/upkeep/safeCompaction.ts", () => ({
-  findSafeRevision: (wanted: bigint) => Promise.resolve(wanted),
+  findSafeRevision: (_address: string, wanted: bigint) => Promise.resolve(wanted),
 }));
 
 beforeEach(() => {
