@@ -1,5 +1,6 @@
 /** The alarms about lost writes, memory, disks and backups. Part of the table in alarms.ts. */
 
+import { maxCopyLagSeconds } from "../../contract/limits/copyLag.ts";
 import { lowMemoryPercent } from "../../contract/limits/memory.ts";
 import {
   type AlarmSettings,
@@ -162,7 +163,7 @@ export function defineBackupAlarms({ monitoring, backup }: AlarmSettings): Alarm
             meaning:
               "Writes no longer reach the bucket. If all volumes were lost now, every write since the newest backup could be lost.",
             action:
-              "`etcd-cluster status` names the leader, and `etcd-cluster logs <leader>` says why: usually access to the bucket, the role or the key. etcd is not affected, and the leader uploads what is missing as soon as it can. After a gap in the log the leader takes a backup, and the alarm stays raised until that backup exists. If the leader cannot keep up, check its network, and find the client that writes most with `etcd-cluster usage`.",
+              "`etcd-cluster status` names the leader, and `etcd-cluster logs <leader>` says why: usually access to the bucket, the role or the key. etcd is not affected, and the leader uploads what is missing as soon as it can. If the log is a minute behind or has a gap, the leader takes a backup, and goes on from there. If the leader cannot keep up, check its network, and find the client that writes most with `etcd-cluster usage`.",
             metric: "journalAge",
             scope: "cluster",
             statistic: "Maximum",
@@ -197,15 +198,14 @@ export function defineBackupAlarms({ monitoring, backup }: AlarmSettings): Alarm
             key: "copy-behind",
             severity: AlarmSeverity.warning,
             meaning:
-              "A backup has not reached a copy in another region or account. If the cluster's own region or account were lost now, recent writes could be lost with it.",
+              "A backup has not reached a copy in another region or account. If the cluster's own region or account were lost now, recent writes could be lost with it. So that the copy keeps what it has, the members let no further backups or log expire, and the cluster's bucket grows.",
             action:
-              "`etcd-cluster status` shows the age of the copy's newest backup. Check that the bucket still has its replication rules, and that the role `<cluster>-backup-copy-<region>` may use all buckets and keys; `pulumi up --refresh` restores what was changed by hand. S3 does not retry a failed object, and does not copy older ones to a new copy, so run `etcd-cluster backup create` next. An object that S3 failed to copy does not expire either, so finish with docs/runbooks/diagnose.md#copy-the-objects-whose-replication-failed.",
+              "`etcd-cluster status` shows the age of the copy's newest backup. Check that the bucket still has its replication rules, and that the role `<cluster>-backup-copy-<region>` may use all buckets and keys; `pulumi up --refresh` restores what was changed by hand. S3 does not retry a failed object, and does not copy older ones to a new copy, so run `etcd-cluster backup create` next; expiry resumes with each member's next restore drill. If you give the copy up, remove its setting instead. An object that S3 failed to copy does not expire either, so finish with docs/runbooks/diagnose.md#copy-the-objects-whose-replication-failed.",
             metric: "copyLag",
             scope: "cluster",
             statistic: "Maximum",
             comparison: ">",
-            // S3 replicates most objects within seconds, and nearly all within 15 minutes.
-            threshold: 30 * secondsPerMinute,
+            threshold: maxCopyLagSeconds,
             unit: "s",
             periodSeconds: secondsPerMinute,
             periods: 5,

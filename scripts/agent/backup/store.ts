@@ -239,17 +239,25 @@ export function buildCopyMetadata({ backup }: MemberConfig): Record<string, stri
 /**
  * Whether a backup has reached all these copies. S3's status alone does not tell: it stays
  * "completed" when the destinations change. Backups that record none predate `backup.copyTo`.
- * A backup that cannot be asked about counts as not copied, so the alarm reports it.
  */
+export async function hasReachedCopies(
+  bucket: Bucket,
+  key: string,
+  destinations: readonly string[],
+): Promise<boolean> {
+  if (!(await bucket.isReplicated(key))) return false;
+  const recorded = (await bucket.head(key)).metadata[copyDestinationsField]?.split(" ");
+  return destinations.every((each) => recorded?.includes(each) ?? !each.startsWith("arn:"));
+}
+
+/** A backup that cannot be asked about counts as not copied, so the alarm reports it. */
 export async function isBackupCopied(
   bucket: Bucket,
   key: string,
   destinations: readonly string[],
 ): Promise<boolean> {
   try {
-    if (!(await bucket.isReplicated(key))) return false;
-    const recorded = (await bucket.head(key)).metadata[copyDestinationsField]?.split(" ");
-    return destinations.every((each) => recorded?.includes(each) ?? !each.startsWith("arn:"));
+    return await hasReachedCopies(bucket, key, destinations);
   } catch (error) {
     logLine(`cannot tell whether a backup is copied: ${describeError(error)}`);
     return false;

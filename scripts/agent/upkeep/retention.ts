@@ -1,4 +1,7 @@
-/** Lets backups, archived log and sources expire, up to the backup that this member has proven. */
+/**
+ * Lets backups, archived log and sources expire, up to the backup that this member has proven. The
+ * tags also expire objects in the bucket's copies, so that backup must have reached those.
+ */
 
 import {
   backupExpiryTag,
@@ -11,16 +14,20 @@ import { writeFileDurably } from "../adapters/os/files.ts";
 import { describeError, logLine } from "../adapters/os/log.ts";
 import { paths } from "../adapters/os/paths.ts";
 import { tagArchiveForExpiry } from "../archive/list.ts";
-import { tagBackupsForExpiry } from "../backup/store.ts";
+import { hasReachedCopies, isBackupCopied, tagBackupsForExpiry } from "../backup/store.ts";
 import { listUnprovenBackups } from "../backup/unproven.ts";
+import { parseBackupKey } from "../cluster/backupKey.ts";
 import { selectExpirableSources } from "../decisions/backup/copyExpiry.ts";
 import { drillTimesSchema, trackDrillTimes } from "../decisions/backup/proof.ts";
+import type { BackupThinningInputs } from "../decisions/backup/thinning.ts";
 import {
   confirmedGeneration,
+  findUncopiedProof,
   planArchiveExpiry,
   planSourceExpiry,
   planThinning,
 } from "../decisions/upkeep/upkeepPlan.ts";
+import { limitThinningToCopies } from "./backupCopy.ts";
 import type { UpkeepObservation } from "./observe.ts";
 import { keepDaysSchema, readStateFile, type UpkeepState } from "./upkeepState.ts";
 
@@ -49,16 +56,44 @@ export async function readKeepDays({
   return { keepDays: keepDaysSchema.safeParse(days).data };
 }
 
+/** Asks S3 whether the proven backup has reached the copies, until it has. */
+export async function confirmCopiedProof(
+  view: UpkeepObservation,
+  state: UpkeepState,
+): Promise<Pick<UpkeepState, "copiedProof">> {
+  const key = findUncopiedProof(view, state)?.key;
+  if (key === undefined || view.bucketProblem !== undefined) return {};
+  const { copyDestinations = [] } = view.config.backup;
+  const isCopied = await isBackupCopied(view.machine.bucket, key, copyDestinations);
+  return isCopied ? { copiedProof: key } : {};
+}
+
+async function adjustThinningForCopies(
+  { machine: { bucket, member }, config }: UpkeepObservation,
+  inputs: BackupThinningInputs,
+  unproven: ReadonlySet<string>,
+): Promise<BackupThinningInputs | undefined> {
+  const { hasCopy, copyDestinations = [] } = config.backup;
+  if (!hasCopy) return inputs;
+  const keys = await bucket.keys(bucketKeys.backups(member));
+  const checked = keys.filter((key) => parseBackupKey(key) !== undefined && !unproven.has(key));
+  return limitThinningToCopies(inputs, checked, (key) =>
+    hasReachedCopies(bucket, key, copyDestinations),
+  );
+}
+
 export async function thinOutBackups(
   view: UpkeepObservation,
   state: UpkeepState,
 ): Promise<Pick<UpkeepState, "thinned">> {
   const { newestSeen, thinned } = state;
   const { member, bucket } = view.machine;
-  const now = planThinning(view, state, newestSeen[member] ?? "");
-  if (now === undefined) return {};
-  if (toCanonicalJson(now) === toCanonicalJson(thinned ?? {})) return {};
+  const planned = planThinning(view, state, newestSeen[member] ?? "");
+  if (planned === undefined) return {};
+  if (toCanonicalJson(planned) === toCanonicalJson(thinned ?? {})) return {};
   const unproven = new Set((await listUnprovenBackups()).map(({ key }) => key));
+  const now = await adjustThinningForCopies(view, planned, unproven);
+  if (now === undefined) return {};
   await tagBackupsForExpiry(bucket, member, now, thinned, unproven);
   return { thinned: now };
 }

@@ -34,6 +34,7 @@ import { syncAuthIfDue, isAuthSyncDue } from "./accessTask.ts";
 import { runDefragAction } from "./defragment.ts";
 import { requireSpaceToDefragment } from "./freeSpace.ts";
 import {
+  confirmCopiedProof,
   expireArchivedLog,
   expireSources,
   readKeepDays,
@@ -111,6 +112,7 @@ class UpkeepRun {
       this.#problems["backup"] = view.bucketProblem.slice(0, 2000);
     }
     this.#remember(await updateDrillTimes(view, this.#state));
+    this.#remember(await confirmCopiedProof(view, this.#state));
     const accessIsDue = await this.#part("access", () => isAuthSyncDue(view, this.#state.access));
     const due =
       accessIsDue === true ||
@@ -145,6 +147,7 @@ class UpkeepRun {
       await this.#part("thinning", async () => {
         // The task `backup` reports a bucket that does not answer.
         if (view.bucketProblem === undefined) this.#remember(await readKeepDays(view));
+        this.#remember(await confirmCopiedProof(view, this.#state));
         this.#remember(await thinOutBackups(view, this.#state));
         this.#remember(await expireSources(view, this.#state));
       });

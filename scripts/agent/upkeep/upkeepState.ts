@@ -47,6 +47,8 @@ const upkeepStateSchema = z.object({
   newest: z.object({ key: z.string(), takenAt: epochMsSchema }).optional(),
   /** How far the copy in the second region has come; absent if there is none. */
   copy: backupCopyStateSchema.optional(),
+  /** The last proven backup that was seen to have reached the copies. */
+  copiedProof: z.string().optional(),
   /** The recent steps that may have lost acknowledged writes. */
   dataLoss: dataLossStateSchema.optional(),
   /** How much raft log was written since the newest backup. */

@@ -65,6 +65,7 @@ export interface UpkeepHistory {
   readonly drillTimes?: DrillTimes | undefined;
   readonly keepDays?: number | undefined;
   readonly thinned?: BackupThinningInputs | undefined;
+  readonly copiedProof?: string | undefined;
   readonly journalMarkedUpTo?: string | undefined;
   readonly sourcesMarkedUpTo?: string | undefined;
   readonly dataLoss?: { readonly times: readonly number[] } | undefined;
@@ -192,12 +193,24 @@ export function findProvenBackup(
     : undefined;
 }
 
+/**
+ * The proven backup, while the bucket's copies are not known to have it. Nothing may be tagged
+ * meanwhile, because a tag can reach a copy that new objects do not reach.
+ */
+export function findUncopiedProof(
+  facts: UpkeepFacts,
+  history: UpkeepHistory,
+): BackupInfo | undefined {
+  const backup = facts.config.backup.hasCopy && findProvenBackup(facts, history);
+  return backup?.key === history.copiedProof ? undefined : backup;
+}
+
 /** The backup up to which this member's log has yet to be tagged. A long log takes several runs. */
 export function planArchiveExpiry(
   facts: UpkeepFacts,
   history: UpkeepHistory,
 ): BackupInfo | undefined {
-  if (facts.bucketProblem !== undefined) return undefined;
+  if (facts.bucketProblem !== undefined || findUncopiedProof(facts, history)) return undefined;
   // Up to 0.5.0, a member whose log archive was turned off could not tag its old log.
   if (facts.config.backup.journalSeconds === undefined && !isPastGrace(facts, history)) {
     return undefined;
@@ -211,6 +224,7 @@ export function planSourceExpiry(
   facts: UpkeepFacts,
   history: UpkeepHistory,
 ): BackupInfo | undefined {
+  if (findUncopiedProof(facts, history)) return undefined;
   const backup = isPastGrace(facts, history) ? findProvenBackup(facts, history) : undefined;
   return backup?.key === history.sourcesMarkedUpTo ? undefined : backup;
 }
@@ -222,7 +236,7 @@ export function planThinning(
   newest: string,
 ): BackupThinningInputs | undefined {
   const proven = findProvenBackup(facts, history)?.rank ?? history.thinned?.proven;
-  if (proven === undefined || newest === "") return undefined;
+  if (proven === undefined || newest === "" || findUncopiedProof(facts, history)) return undefined;
   const { keepLast } = facts.config.backup;
   return { newest, proven, keepLast, hasGraceEnded: isPastGrace(facts, history) };
 }

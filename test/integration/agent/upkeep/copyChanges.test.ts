@@ -1,8 +1,11 @@
 /** Tests that a backup which reached an earlier copy does not count for a new one. */
 
 import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { statusResponseSchema } from "../../../../components/contract/api/agentResponses.ts";
+import type { UpkeepState } from "../../../../scripts/agent/upkeep/upkeepState.ts";
 import { UpkeepCluster } from "../../../support/agent/upkeepCluster.ts";
 import { scaleDeadline } from "../../../support/deadline.ts";
 
@@ -53,5 +56,19 @@ void describe("the backup's copies", { timeout: scaleDeadline(300_000) }, () => 
   void it("the copy that remains needs no new backup", async () => {
     cluster.desireCopies(["arn:aws:s3:::second"]);
     assert.equal(await isNewestBackupCopied(), true);
+  });
+
+  void it("nothing is thinned out until the proven backup has reached the copy", async () => {
+    const runUpkeep = async () => {
+      assert.deepEqual((await cluster.upkeep("m1")).problems, {});
+      const file = join(cluster.root("m1"), "run/etcd-cluster/upkeep.json");
+      const { drilled, thinned } = JSON.parse(readFileSync(file, "utf8")) as UpkeepState;
+      return { isProven: drilled?.proven !== undefined, isThinned: thinned !== undefined };
+    };
+    cluster.cloud.isReplicating = false;
+    assert.deepEqual(await runUpkeep(), { isProven: true, isThinned: false });
+    assert.equal(await cluster.look("m1"), false);
+    cluster.cloud.isReplicating = true;
+    assert.deepEqual(await runUpkeep(), { isProven: true, isThinned: true });
   });
 });

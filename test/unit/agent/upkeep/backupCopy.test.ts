@@ -1,6 +1,7 @@
 /** Tests how the agent follows the copy in the second region. */
 
 import {
+  describeCopyBehind,
   trackBackupCopy,
   type BackupCopyState,
 } from "../../../../scripts/agent/upkeep/backupCopy.ts";
@@ -43,4 +44,13 @@ test("a backup that S3 has given up on is made good by the next one", async () =
 test("a bucket that cannot be listed does not end a wait", async () => {
   const waiting = { pending: { key: "a", takenAt: 1, since: 2 } };
   expect(await trackBackupCopy(waiting, undefined, 9, () => Promise.resolve(true))).toBe(waiting);
+});
+
+test("`status` says that expiry has stopped once a backup has waited for half an hour", () => {
+  const waiting = { pending: { key: "a", takenAt: 0, since: 0 } };
+  expect(describeCopyBehind({ copiedAt: 0 }, 1_800_001)).toBeUndefined();
+  expect(describeCopyBehind(waiting, 1_800_000)).toBeUndefined();
+  expect(describeCopyBehind(waiting, 1_800_001)).toMatch(
+    /do not expire, .*`etcd-cluster runbook copy-behind`$/,
+  );
 });

@@ -87,6 +87,8 @@ export class ClusterBuckets {
   readonly original = new BucketModel();
   readonly replica = new BucketModel();
   readonly all: readonly BucketModel[];
+  /** Without this, tags still arrive, as they may when only the replica's encryption is broken. */
+  replicatesObjects = true;
   readonly #keepDays: number;
   /** Undefined while 0.5.0 runs, which recorded no removed members. */
   #removed: RemovedMembers | undefined;
@@ -100,7 +102,7 @@ export class ClusterBuckets {
   }
 
   put(key: string, storedAt: number, bytes = 0) {
-    for (const { current } of this.all)
+    for (const { current } of this.replicatesObjects ? this.all : [this.original])
       current.set(key, {
         key,
         storedAt,

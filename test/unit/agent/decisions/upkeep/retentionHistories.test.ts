@@ -28,6 +28,8 @@ jest.mock("../../../../../scripts/agent/backup/unproven.ts", () => ({
   listUnprovenBackups: () => Promise.resolve([]),
 }));
 
+jest.mock("../../../../../scripts/agent/adapters/os/log.ts");
+
 const hash = (text: string) => createHash("sha256").update(text).digest("hex");
 
 class History {
@@ -40,6 +42,9 @@ class History {
   #leader = "m1";
   #newest: BackupInfo | undefined;
   backupsWork = true;
+  hasCopy = true;
+  lookUpsWork = true;
+  readonly #copied = new Set<string>();
 
   constructor(keepDays: number, keepLast: number) {
     this.#settings = { keepDays, keepLast, journalSeconds: 1 };
@@ -61,6 +66,11 @@ class History {
     return {
       list,
       keys: async (prefix: string) => (await list(prefix)).objects.map(({ key }) => key),
+      isReplicated: (key: string) =>
+        this.lookUpsWork
+          ? Promise.resolve(this.#copied.has(key))
+          : Promise.reject(new Error("S3 does not answer")),
+      head: () => Promise.resolve({ metadata: {} }),
       tag: (key: string, tag: { key: string; value: string }) => {
         this.buckets.tag(key, tag);
       },
@@ -106,6 +116,7 @@ class History {
     const [rank, takenAt] = [this.#position, this.#now];
     this.#newest = backup({ member, rank, takenAt, sha256: hash(`${member} ${takenAt}`) });
     this.buckets.put(this.#newest.key, takenAt);
+    if (this.buckets.replicatesObjects) this.#copied.add(this.#newest.key);
     Object.assign(this.#readState(member), { newestSeen: { [member]: this.#newest.key } });
     return true;
   }
@@ -161,11 +172,12 @@ class History {
     state.keepDays = this.#settings.keepDays;
     const view = {
       machine: { member, bucket: this.#connect(this.buckets.original) },
-      config: { backup: this.#settings },
+      config: { backup: { ...this.#settings, ...(this.hasCopy && { hasCopy: true }) } },
       marker: { generation },
       own: { name: member, healthy: true },
       now,
     } as unknown as UpkeepObservation;
+    Object.assign(state, await retention.confirmCopiedProof(view, state));
     Object.assign(state, await retention.thinOutBackups(view, state));
     Object.assign(state, await retention.expireSources(view, state));
     Object.assign(state, await retention.expireArchivedLog(view, state));
@@ -183,15 +195,30 @@ class History {
     this.buckets.applyRules(this.#now);
   }
 
+  async passDays(count: number) {
+    for (let left = count; left > 0; left -= 1) await this.passDay(true);
+  }
+
+  /** Stops the replication of objects, and returns a check that the replica still has this state. */
+  breakReplication() {
+    this.buckets.replicatesObjects = false;
+    const [record, position] = [this.#record, this.#position];
+    return () => this.expectRecovery([this.buckets.replica], record, position);
+  }
+
   /** As after the loss of all volumes. */
-  async expectRecovery() {
-    for (const model of this.buckets.all) {
+  async expectRecovery(
+    models = this.buckets.all,
+    record = this.#record,
+    position = this.#position,
+  ) {
+    for (const model of models) {
       const bucket = this.#connect(model);
-      const known = await listBackupFacts(bucket, this.#record.generation);
-      const backups = await attachArchivedLog(bucket, known, new Set(), this.#record);
+      const known = await listBackupFacts(bucket, record.generation);
+      const backups = await attachArchivedLog(bucket, known, new Set(), record);
       const roll = { attestations: [], backups, unreadable: [] };
-      const [best] = rankRestoreCandidates(this.#record, roll);
-      expect(best?.rank).toEqual(this.#position);
+      const [best] = rankRestoreCandidates(record, roll);
+      expect(best?.rank).toEqual(position);
       const base = best?.source.kind === "backup" ? best.source.backup.key : undefined;
       // The first generation begins with nothing.
       if (base !== "") expect([...model.current.keys()]).toContain(base);
@@ -249,4 +276,77 @@ it("the cluster can always be recovered, and old copies do expire", async () => 
     "journal as usual",
     "journal of a removed member",
   ]);
+});
+
+describe("a copy that no new object reaches", () => {
+  const [keepDays, keepLast] = [10, 3];
+  const listBackups = ({ current }: BucketModel) =>
+    [...current.keys()].filter((key) => key.startsWith("backups/m1/"));
+
+  async function runCluster() {
+    const history = new History(keepDays, keepLast);
+    await history.passDays(20);
+    return { history, original: history.buckets.original, replica: history.buckets.replica };
+  }
+
+  it("keeps its newest backups and their log for a year, across reboots and a restore", async () => {
+    const { history, replica } = await runCluster();
+    const newest = listBackups(replica).slice(-keepLast);
+    const expectOldState = history.breakReplication();
+    await history.passDays(180);
+    history.reboot();
+    history.restore();
+    await history.passDays(185);
+    expect(listBackups(replica)).toEqual(newest);
+    await expectOldState();
+  });
+
+  it("keeps the source of a generation of which it has no backup", async () => {
+    const { history } = await runCluster();
+    history.restore();
+    const expectOldState = history.breakReplication();
+    await history.passDays(3 * keepDays);
+    await expectOldState();
+  });
+
+  it("gives up one old backup for each that arrives after a repair", async () => {
+    const { history, original, replica } = await runCluster();
+    history.breakReplication();
+    await history.passDays(3 * keepDays);
+    history.buckets.replicatesObjects = true;
+    for (let day = 0; day < keepLast; day += 1) {
+      await history.passDays(1);
+      expect(listBackups(replica)).toHaveLength(keepLast);
+      await history.expectRecovery();
+    }
+    expect(listBackups(original)).toHaveLength(keepDays);
+  });
+
+  it("stops holding up the first bucket's expiry when its setting is removed", async () => {
+    const { history, original } = await runCluster();
+    history.breakReplication();
+    await history.passDays(3 * keepDays);
+    expect(listBackups(original)).toHaveLength(keepLast + 3 * keepDays);
+    history.hasCopy = false;
+    await history.passDays(1);
+    expect(listBackups(original)).toHaveLength(keepDays);
+  });
+
+  it("holds nothing up if it was added later, and has the backups since", async () => {
+    const history = new History(keepDays, keepLast);
+    history.hasCopy = history.buckets.replicatesObjects = false;
+    await history.passDays(20);
+    history.hasCopy = history.buckets.replicatesObjects = true;
+    await history.passDays(1);
+    expect(listBackups(history.buckets.original)).toHaveLength(keepDays);
+    await history.expectRecovery();
+  });
+
+  it("is not taken for current while S3 cannot be asked", async () => {
+    const { history } = await runCluster();
+    const expectOldState = history.breakReplication();
+    history.lookUpsWork = false;
+    await history.passDays(3 * keepDays);
+    await expectOldState();
+  });
 });
