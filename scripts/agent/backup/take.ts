@@ -36,6 +36,7 @@ import type { VolumeMarker } from "../cluster/volumeMarker.ts";
 import { collectSnapshotVotes, ensureHashableRevision } from "../consistency/liveHash.ts";
 import { compareSnapshotWithMembers, refuseSnapshot } from "./compareSnapshot.ts";
 import { buildAccessMetadata } from "./accessMetadata.ts";
+import { shrinkSnapshot } from "./shrink.ts";
 import { buildCopyMetadata } from "./store.ts";
 import { NonRetryableError, withRetries } from "../../../components/contract/util/retry.ts";
 import { noteUnprovenBackup } from "./unproven.ts";
@@ -104,6 +105,12 @@ async function snapshotAndUpload(machine: Machine, reason: string): Promise<Back
           return { voters: 0, votes: [] };
         },
       );
+      await shrinkSnapshot(file, {
+        inUseBytes: (await etcd.status()).dbInUseBytes,
+        quotaBytes: getQuotaBytes(config),
+        etcdFolder: paths.etcdFolder,
+        checkPasses: backupCheckPasses,
+      });
       const sha256 = await eraseFreePages(file).catch((error: unknown) => {
         // The check of the pages judges such a file.
         if (error instanceof MalformedDatabase) return received;

@@ -5,7 +5,7 @@
 
 import { open, type FileHandle } from "node:fs/promises";
 
-import { bucketLeafFlag, bboltPageFlags } from "./bbolt.ts";
+import { bucketLeafFlag, bboltPageFlags, type BboltReader } from "./bbolt.ts";
 import { hashFnv1a, bboltFormatVersion, bboltMagic, pageHeaderBytes } from "./bboltMeta.ts";
 
 const bboltPageBytes = 4096;
@@ -24,6 +24,15 @@ export type SortedKeyValues = AsyncIterable<BboltKeyValue> | Iterable<BboltKeyVa
 interface ChildPageRef {
   readonly key: Buffer;
   readonly id: bigint;
+}
+
+/** Opens all buckets of a database, to be written into a new one. */
+export async function openBuckets(bolt: BboltReader): Promise<Map<string, SortedKeyValues>> {
+  const buckets = new Map<string, SortedKeyValues>();
+  for (const name of await bolt.names()) {
+    buckets.set(name, (await bolt.bucket(name))?.from(Buffer.of()) ?? []);
+  }
+  return buckets;
 }
 
 /** Writes a bbolt database to a file that must not exist yet. */

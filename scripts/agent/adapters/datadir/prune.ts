@@ -6,7 +6,7 @@
 import { rename, stat } from "node:fs/promises";
 
 import { BboltReader, type BboltBucket } from "./bbolt.ts";
-import { writeBboltDatabase, type BboltKeyValue, type SortedKeyValues } from "./bboltWriter.ts";
+import { openBuckets, writeBboltDatabase, type BboltKeyValue } from "./bboltWriter.ts";
 import { readDatabase } from "./database.ts";
 import { encodeRevisionKey, parseKeyValue, tombstoneKeyBytes } from "./revisions.ts";
 import { ProtobufCursor } from "./wal/wireFormat.ts";
@@ -43,10 +43,7 @@ export async function pruneDatabase(
     const maxBytes = isFinal && last.wasPruned ? Infinity : size / 2;
     const kept = await selectLiveRevisions(keys, revision, maxBytes);
     if (kept === undefined) return { ...last, bytes: size };
-    const buckets = new Map<string, SortedKeyValues>();
-    for (const name of await bolt.names()) {
-      buckets.set(name, (await bolt.bucket(name))?.from(Buffer.of()) ?? []);
-    }
+    const buckets = await openBuckets(bolt);
     buckets.set("key", readSelectedRevisions(keys, kept));
     if (isFinal) {
       const mark = { key: Buffer.from("scheduledCompactRev"), value: encodeRevisionKey(revision) };
