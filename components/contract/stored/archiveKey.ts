@@ -2,6 +2,9 @@
 
 import { memberNamePattern } from "../names/memberName.ts";
 
+/** An object is closed once it reaches this size. */
+export const targetChunkBytes = 4 * 2 ** 20;
+
 /** What a key says about its object. */
 export interface ArchiveKeyFields {
   /** The leader that uploaded the object. */

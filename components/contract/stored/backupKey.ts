@@ -31,18 +31,18 @@ export const zeroPad = (value: number, digits: number): string => {
   return text;
 };
 
+/** A position in the log, as the keys of backups and of the log archive spell it. */
+export function formatLogPosition({ generation, term, index }: BackupKeyFields["rank"]): string {
+  return `g${zeroPad(generation, 6)}-t${zeroPad(term, 10)}-i${zeroPad(index, 16)}`;
+}
+
 function formatKeyTimestamp(milliseconds: number): string {
   return `${new Date(milliseconds).toISOString().slice(0, 19).replace(/[-:]/g, "")}Z`;
 }
 
 export function buildBackupKey(backup: BackupKeyFields): string {
   const { member, rank, revision, takenAt, sha256 } = backup;
-  const numbers = [
-    `g${zeroPad(rank.generation, 6)}`,
-    `t${zeroPad(rank.term, 10)}`,
-    `i${zeroPad(rank.index, 16)}`,
-    `r${zeroPad(revision, 16)}`,
-  ].join("-");
+  const numbers = `${formatLogPosition(rank)}-r${zeroPad(revision, 16)}`;
   return `${bucketKeys.backups(member)}${numbers}-${formatKeyTimestamp(takenAt)}-${sha256}.db`;
 }
 

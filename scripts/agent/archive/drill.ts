@@ -24,6 +24,7 @@ import {
   type RestoreDrillContext,
 } from "../backup/drill.ts";
 import type { RecoveredSnapshot } from "../backup/snapshotFromWal.ts";
+import { listBackups } from "../backup/store.ts";
 import { listArchiveAfter, readReportedLeaders } from "./list.ts";
 import { parseBackupKey, type BackupInfo } from "../cluster/backupKey.ts";
 import { findGaplessLog, selectLeaderUploads } from "../cluster/logArchive.ts";
@@ -47,7 +48,7 @@ import {
 /** Half the batch size of a real recovery, because the live etcd needs memory too. */
 const drillReplayBatchBytes = 64 * 2 ** 20;
 
-/** Base of each replay's time limit: backups and routine defragmentation wait for the drill. */
+/** Base of each replay's time limit: routine defragmentation waits for the drill. */
 const logDrillTimeoutSeconds = 900;
 
 /** How long a drill waits for an entry to reach the bucket, in addition to `journalSeconds`. */
@@ -113,6 +114,10 @@ async function drillArchivedLog(
   const listed = first.gap === undefined ? first : await list();
   const { end, gap, leaders } = listed;
   if (gap !== undefined) {
+    const [newest] = await listBackups(bucket, generation);
+    if (newest?.rank.generation === generation && newest.rank.index >= gap.last) {
+      return { kind: "untried", reason: "the upload has gone on from a newer backup" };
+    }
     return failLogDrill(`entries ${gap.first} to ${gap.last} are missing before ${gap.before}`);
   }
   if (end.index === backup.rank.index) return undefined;

@@ -155,6 +155,17 @@ export async function readReportedLeaders(
   return findMajorityLeaders(reports.flat(), roster);
 }
 
+/** Keeps the backups that were taken by the leader of their last entry's term. */
+export function selectLeaderBackups<B extends Pick<BackupCandidate, "key" | "rank">>(
+  backups: readonly B[],
+  leaders: LeadersByTerm,
+): B[] {
+  return backups.filter(({ key, rank }) => {
+    const leader = leaders.get(rank.term);
+    return leader !== undefined && key.startsWith(bucketKeys.backups(leader));
+  });
+}
+
 /**
  * The newest backup taken by the leader of its term, and the log that leaders wrote after it.
  * Without such a backup, the log starts after `otherwise`. `backups` is sorted newest first.
@@ -166,10 +177,7 @@ export async function findLeaderBackupAndLog<B extends Pick<BackupCandidate, "ke
   otherwise: LogPosition,
 ): Promise<{ readonly byLeader: B | undefined; readonly journal: LogArchiveObject[] }> {
   const last = mapLeadersToLastTerm(leaders);
-  const taken = backups.filter(({ key, rank }) => {
-    const leader = leaders.get(rank.term);
-    return leader !== undefined && key.startsWith(bucketKeys.backups(leader));
-  });
+  const taken = selectLeaderBackups(backups, leaders);
   const logAfter = async (backup: B | undefined): Promise<LogArchiveObject[]> =>
     selectLeaderUploads(await listArchiveAfter(bucket, backup?.rank ?? otherwise), leaders);
   const log = await logAfter(taken[0]);
@@ -232,8 +240,7 @@ export async function tagArchiveForExpiry(
   proven: LogPosition,
 ): Promise<boolean> {
   const marked = bucketKeys.markedArchive(member);
-  const last = (await bucket.list(marked)).objects.at(-1)?.key;
-  const after = last === undefined ? "" : bucketKeys.journal(member) + last.slice(marked.length);
+  const after = await readLastTaggedKey(bucket, member);
   const order = (key: string): number | undefined => {
     const object = parseArchiveKey(key);
     return object && compareLogPositions(object.rank, proven);
@@ -252,6 +259,22 @@ export async function tagArchiveForExpiry(
     await bucket.create(key, Buffer.alloc(0), emptyObjectSha256);
   }
   return covered.length < maxExpiryTagsPerRun;
+}
+
+/** Empty if none of the member's long-term objects is tagged yet. */
+async function readLastTaggedKey(bucket: BucketLister, member: string): Promise<string> {
+  const marked = bucketKeys.markedArchive(member);
+  const last = (await bucket.list(marked)).objects.at(-1)?.key;
+  return last === undefined ? "" : bucketKeys.journal(member) + last.slice(marked.length);
+}
+
+/** Tags a backfilled long-term object that the tagging has passed already, or it would never expire. */
+export async function tagLateObject(
+  bucket: BucketLister & Pick<Bucket, "tag">,
+  member: string,
+  key: string,
+): Promise<void> {
+  if (key < (await readLastTaggedKey(bucket, member))) await bucket.tag(key, thinnedBackupTag);
 }
 
 /**

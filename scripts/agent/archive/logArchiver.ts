@@ -12,6 +12,7 @@ import { readLastGoodRecord } from "../adapters/machine/goodRecord.ts";
 import { withLock } from "../adapters/os/lock.ts";
 import { logLine } from "../adapters/os/log.ts";
 import { paths } from "../adapters/os/paths.ts";
+import { CommitClock } from "./commitClock.ts";
 import type { ArchiveUploadOptions } from "./upload.ts";
 import { buildLeaderReportKey } from "../cluster/leaderReports.ts";
 import { nameMemberEntries, type MemberStatus } from "../cluster/memberList.ts";
@@ -35,6 +36,8 @@ export class LogArchiver {
   /** The term and leader that this member last reported to the bucket. */
   #named = "";
   #pollsWithoutRecord = 0;
+  /** A follower keeps the times too, because it may take over an upload that is behind. */
+  #clock = { clusterId: "", commits: new CommitClock() };
 
   constructor(machine: Machine) {
     this.#machine = machine;
@@ -54,11 +57,21 @@ export class LogArchiver {
     while (!signal.aborted && this.config?.backup.journalSeconds === seconds) {
       const now = await status();
       if (now?.leader !== undefined && !now.isLearner) {
+        const commits = this.#recordCommits(now);
         const isNamed = await this.#nameLeader(etcd, now);
-        if (isNamed && now.id === now.leader) await this.#upload(etcd, { status, seconds, signal });
+        if (isNamed && now.id === now.leader)
+          await this.#upload(etcd, { status, seconds, signal, commits });
       }
       await sleep(leaderPollIntervalMs);
     }
+  }
+
+  /** A restore changes the cluster's id, and its indexes are other entries. */
+  #recordCommits({ clusterId, raftAppliedIndex }: MemberStatus): CommitClock {
+    if (clusterId !== this.#clock.clusterId)
+      this.#clock = { clusterId, commits: new CommitClock() };
+    this.#clock.commits.recordIndex(raftAppliedIndex);
+    return this.#clock.commits;
   }
 
   /**
@@ -91,7 +104,7 @@ export class LogArchiver {
    */
   async #upload(
     etcd: EtcdEndpoint,
-    how: Pick<ArchiveUploadOptions, "status" | "seconds" | "signal">,
+    how: Pick<ArchiveUploadOptions, "status" | "seconds" | "signal" | "commits">,
   ): Promise<void> {
     // Imported lazily, to keep the agent's memory small.
     const { uploadLogArchive } = await import("./upload.ts");

@@ -5,11 +5,11 @@
 
 import { createHash } from "node:crypto";
 
+import { targetChunkBytes } from "../../../components/contract/stored/archiveKey.ts";
 import {
   appendCommittedAfter,
   appendReading,
   parseChunkEntries,
-  targetChunkBytes,
   type LogChunk,
 } from "../adapters/datadir/wal/entries.ts";
 import { WalFrameBuffer } from "../adapters/datadir/wal/frame.ts";

@@ -1,83 +1,102 @@
-/** Finds the entries between the log archive's end and a backup that was taken after it. */
+/**
+ * Finds the entries that the log archive lacks before the newest backup, because an upload went on
+ * from a backup. The keys in the bucket say which, so any leader can continue another's backfill.
+ */
 
+import { targetChunkBytes } from "../../../components/contract/stored/archiveKey.ts";
 import type { Bucket } from "../adapters/aws/s3.ts";
-import {
-  LeaderWalReader,
-  targetChunkBytes,
-  type LogChunk,
-} from "../adapters/datadir/wal/entries.ts";
+import { LeaderWalReader, type LogChunk } from "../adapters/datadir/wal/entries.ts";
+import { WalTailReader } from "../adapters/datadir/wal/follow.ts";
 import type { LogArchiveObject } from "../cluster/archiveKey.ts";
-import type { LeadersByTerm } from "../cluster/leaderReports.ts";
-import { selectLeaderUploads } from "../cluster/logArchive.ts";
+import {
+  findSearchOrigin,
+  listMissingRanges,
+  selectLeaderUploads,
+  type MissingRange,
+} from "../cluster/logArchive.ts";
 import type { LogPosition } from "../cluster/logPosition.ts";
+import type { ArchiveEndPositions } from "./archiveEnds.ts";
 import { listArchive, type LogArchiveTier } from "./list.ts";
 
-/** Each costs a listing, which an idle cluster repeats whenever the upload starts. */
-const maxSearchedBackups = 4;
-
-export interface SkippedEntries {
-  /** The recent copy's last entry. */
-  readonly end: LogPosition;
-  /** The first entry that each copy lacks. */
-  readonly first: Record<LogArchiveTier, number>;
-  /** The backup's last entry. */
-  readonly last: number;
-  /** When the recent copy last had all committed entries; 0 if its keys do not say. */
+export interface SkippedEntries extends MissingRange {
+  readonly copy: LogArchiveTier;
+  /** An archived entry before them. A WAL without it does not continue the archive. */
+  readonly anchor: LogPosition;
+  /** When the copy last had all committed entries; 0 if its keys do not say. */
   readonly completeAt: number;
 }
 
 /**
- * Undefined if the recent copy reaches the backup at `start`, or if its end is not found.
- *
- * @param backups their positions, newest first
+ * Lists the skipped entries that the WAL still has, in the order of their upload. Only the long-term
+ * copy is searched as a whole, because it has few objects. It is filled last, so it shows the ranges
+ * for as long as either copy lacks them.
  */
 export async function findSkippedEntries(
   bucket: Bucket,
-  leaders: LeadersByTerm,
-  backups: readonly LogPosition[],
-  start: LogPosition,
-): Promise<SkippedEntries | undefined> {
+  logFolder: string,
+  { leaders, backups, start }: Pick<ArchiveEndPositions, "leaders" | "backups" | "start">,
+): Promise<SkippedEntries[]> {
   const members = [...new Set(leaders.values())];
-  const isPast = ({ first }: LogArchiveObject): boolean => first > start.index;
-  const listCopy = async (copy: LogArchiveTier, after: LogPosition) => {
+  const listCopy = async (copy: LogArchiveTier, after: LogPosition, last: number) => {
+    const isPast = ({ first }: LogArchiveObject): boolean => first > last;
     const { objects } = await listArchive(bucket, after, { members, copy, isPast });
     return selectLeaderUploads(objects, leaders)
       .filter((object) => !isPast(object))
-      .sort((a, b) => a.rank.index - b.rank.index);
+      .sort((a, b) => a.first - b.first);
   };
-  const origins = [...backups, { ...start, term: 0, index: 0 }].filter(
-    ({ index }, place) => index < start.index && index !== backups[place - 1]?.index,
-  );
-  for (const origin of origins.slice(0, maxSearchedBackups)) {
-    const recent = await listCopy("recent", origin);
-    const [oldest, end] = [recent[0], recent.at(-1)?.rank];
-    if (oldest === undefined || end === undefined) continue;
-    if (end.index >= start.index) return undefined;
-    const packed = (await listCopy("lasting", origin)).at(-1)?.rank.index ?? oldest.first - 1;
-    const whole = recent.findLast(({ bytes = 0 }) => bytes < targetChunkBytes);
-    const first = { recent: end.index + 1, lasting: packed + 1 };
-    return { end, first, last: start.index, completeAt: whole?.committedAt ?? 0 };
+  const origin = findSearchOrigin(backups, start.generation, Date.now());
+  const packs = await listCopy("lasting", origin, start.index);
+  // What precedes the oldest object has expired, or is from before the archive was turned on.
+  if (packs[0] === undefined) return [];
+  const deleted = await readLastDeletedIndex(logFolder);
+  const skipped: SkippedEntries[] = [];
+  for (const range of listMissingRanges(findPositionBefore(packs[0]), packs, start.index)) {
+    if (range.last <= deleted) continue;
+    const { after: anchor } = range;
+    // A chunk's two puts run at once, so the recent copy may lack the last pack's entries too.
+    const lastPack = packs.find(({ rank }) => rank.index === anchor.index) ?? packs[0];
+    const from = findPositionBefore(lastPack);
+    const recent = await listCopy("recent", from, range.last);
+    for (const { after, last } of listMissingRanges(from, recent, range.last)) {
+      const whole = recent.findLast(
+        ({ rank, bytes = 0 }) => rank.index <= after.index && bytes < targetChunkBytes,
+      );
+      const completeAt = whole?.committedAt ?? 0;
+      const later = after.index > anchor.index ? after : anchor;
+      skipped.push({ copy: "recent", after, last, anchor: later, completeAt });
+    }
+    skipped.push({ ...range, copy: "lasting", anchor, completeAt: 0 });
   }
-  return undefined;
+  return skipped.filter(({ after }) => after.index >= deleted);
 }
 
-/** Reads what each copy lacks from the leader's WAL, if that continues the copy without a gap. */
+/** Where a listing starts to include an object. The term is the object's, not that entry's. */
+const findPositionBefore = ({ rank, first }: LogArchiveObject): LogPosition => ({
+  ...rank,
+  index: first - 1,
+});
+
+async function readLastDeletedIndex(logFolder: string): Promise<number> {
+  const log = await WalTailReader.at(logFolder, 0n);
+  await log.close();
+  return Number(log.before);
+}
+
+/** Reads skipped entries from the leader's WAL, if that continues the copy without a gap. */
 export async function* readSkippedEntries(
   logFolder: string,
   term: bigint,
-  { end, first, last, completeAt }: SkippedEntries,
-): AsyncGenerator<{ readonly copy: LogArchiveTier; readonly piece: LogChunk }> {
-  for (const copy of ["recent", "lasting"] as const) {
-    const log = await LeaderWalReader.open(logFolder, term, BigInt(first[copy]));
-    try {
-      while (log?.has(end) === true) {
-        const { next } = log;
-        const piece = await log.piece(BigInt(last), undefined, copy === "recent" ? completeAt : 0);
-        if (piece?.first !== next) break;
-        yield { copy, piece };
-      }
-    } finally {
-      await log?.close();
+  { after, last, anchor, completeAt }: SkippedEntries,
+): AsyncGenerator<LogChunk> {
+  const log = await LeaderWalReader.open(logFolder, term, BigInt(after.index + 1));
+  try {
+    while (log?.has(anchor) === true) {
+      const { next } = log;
+      const piece = await log.piece(BigInt(last), undefined, completeAt);
+      if (piece?.first !== next) break;
+      yield piece;
     }
+  } finally {
+    await log?.close();
   }
 }

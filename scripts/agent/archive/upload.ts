@@ -7,38 +7,36 @@
 import { setTimeout as sleep } from "node:timers/promises";
 
 import { retryWhileThrottled } from "../adapters/aws/throttling.ts";
-import type { Bucket } from "../adapters/aws/s3.ts";
-import { LeaderWalReader, targetChunkBytes } from "../adapters/datadir/wal/entries.ts";
+import { LeaderWalReader, type LogChunk } from "../adapters/datadir/wal/entries.ts";
 import { describeError } from "../adapters/os/log.ts";
 import { awaitBothSettled } from "../adapters/os/settled.ts";
-import { findGaplessLog, type GaplessLog } from "../cluster/logArchive.ts";
 import { buildArchiveKey } from "../cluster/archiveKey.ts";
 import type { LogPosition } from "../cluster/logPosition.ts";
 import type { MemberStatus } from "../cluster/memberList.ts";
 import { deriveRevisionReading, type RevisionReading } from "../cluster/revisionReadings.ts";
+import {
+  findArchiveEnds,
+  hasNewBackupWithEntry,
+  type ArchiveEndPositions,
+  type ArchiveOwner,
+} from "./archiveEnds.ts";
+import { CommitClock } from "./commitClock.ts";
 import { LogChunkPacker, addHashAndCommitTime, type StampedLogChunk } from "./pack.ts";
-import { findLeaderBackupAndLog, readReportedLeaders, type LogArchiveTier } from "./list.ts";
-import { findSkippedEntries, readSkippedEntries, type SkippedEntries } from "./skippedEntries.ts";
-import { listBackups, findNewestBackup } from "../backup/store.ts";
+import { readReportedLeaders, tagLateObject, type LogArchiveTier } from "./list.ts";
+import { findSkippedEntries, readSkippedEntries } from "./skippedEntries.ts";
 
 type UploaderStatus = Pick<
   MemberStatus,
   "id" | "leader" | "raftTerm" | "raftIndex" | "raftAppliedIndex" | "revision"
 >;
 
-export interface ArchiveUploadOptions {
-  readonly member: string;
-  /** The generation of this member's data. */
-  readonly generation: number;
-  /** The index after which the generation's log begins, if that is raised. */
-  readonly raisedIndex?: number | undefined;
-  /** The names of all members. */
-  readonly roster: readonly string[];
+export interface ArchiveUploadOptions extends ArchiveOwner {
   /** The folder of etcd's write-ahead log. */
   readonly logFolder: string;
-  readonly bucket: Bucket;
   /** Queries this machine's etcd; undefined if etcd does not answer. */
   readonly status: () => Promise<UploaderStatus | undefined>;
+  /** What this member has seen of the commits before the upload, also as a follower. */
+  readonly commits?: CommitClock;
   /** Target delay between an entry's commit and its arrival in the bucket. */
   readonly seconds: number;
   readonly say: (line: string) => void;
@@ -48,9 +46,9 @@ export interface ArchiveUploadOptions {
    */
   readonly reached?: (at: number) => Promise<void>;
   /**
-   * Called when a gap in the log keeps a restore from reaching the present, with the time that it
-   * would reach. Called with undefined once there is no such gap, because a backup covers it.
-   * `reached` is not called in between.
+   * Called while a restore would not reach the present, because the upload is behind or the log has
+   * a gap, with the time that it would reach. Called with undefined once it would. `reached` is not
+   * called in between.
    */
   readonly gap?: (since: number | undefined) => Promise<void>;
   /** Aborts the upload of the log archive. */
@@ -77,6 +75,11 @@ const catchUpBytesPerMs = 40_000;
  */
 const uploadStallTimeoutMs = 10_000;
 
+/** An upload that is this far behind looks for a newer backup, at this interval. */
+const backupCheckIntervalMs = 5000;
+
+const backfillPollMs = 100;
+
 /** A write between two statuses makes a reading inexact, so it is taken up to this many times. */
 const maxReadingAttempts = 3;
 
@@ -85,18 +88,33 @@ const maxReadingAttempts = 3;
  * After an error, call it again: the keys in the bucket say where to continue.
  */
 export async function uploadLogArchive(task: ArchiveUploadOptions): Promise<void> {
+  const commits = task.commits ?? new CommitClock();
+  let end: UploadEnd;
+  do end = await uploadAfterNewestBackup(task, commits);
+  while (end === "overtaken");
+}
+
+/** `overtaken`: a new backup holds entries that the archive lacks, so the upload goes on from it. */
+type UploadEnd = "ended" | "overtaken";
+
+async function uploadAfterNewestBackup(
+  task: ArchiveUploadOptions,
+  commits: CommitClock,
+): Promise<UploadEnd> {
   const first = await task.status();
-  if (first === undefined || first.leader !== first.id) return;
+  if (first === undefined || first.leader !== first.id) return "ended";
   const term = first.raftTerm;
   const statusAsLeader = async (): Promise<UploaderStatus | undefined> => {
     const now = await task.status();
-    return now?.leader === first.id && now.raftTerm === term ? now : undefined;
+    if (now?.leader !== first.id || now.raftTerm !== term) return undefined;
+    commits.recordIndex(now.raftAppliedIndex);
+    return now;
   };
   const ends = await findArchiveEnds(task, { term, index: first.raftAppliedIndex });
   const ending = new AbortController();
   const signal = AbortSignal.any([ending.signal, ...(task.signal ? [task.signal] : [])]);
-  const leading = { ...task, signal, term, statusAsLeader, ends };
-  await awaitBothSettled(
+  const leading = { ...task, signal, term, statusAsLeader, ends, commits, isCaughtUp: false };
+  const [end] = await awaitBothSettled(
     uploadNewEntries(leading).finally(() => {
       ending.abort();
     }),
@@ -107,11 +125,13 @@ export async function uploadLogArchive(task: ArchiveUploadOptions): Promise<void
         throw error;
       }),
   );
+  return end;
 }
 
 /** The state of a log archive upload during one term of leadership. */
 interface LeaderUploadState extends ArchiveUploadOptions {
   readonly signal: AbortSignal;
+  readonly commits: CommitClock;
   readonly term: bigint;
   /** This member's status; undefined once it no longer leads in the term. */
   readonly statusAsLeader: () => Promise<UploaderStatus | undefined>;
@@ -119,27 +139,16 @@ interface LeaderUploadState extends ArchiveUploadOptions {
    * Where the archive's two copies ended when the upload began, and the backup that they follow.
    */
   readonly ends: ArchiveEndPositions;
-}
-
-/**
- * The last entry of each copy's unbroken log after the newest backup, and where that log starts.
- */
-interface ArchiveEndPositions extends Record<"start" | LogArchiveTier, LogPosition> {
-  /**
-   * When the recent copy's last entry was known to be committed, or else when the backup was taken;
-   * 0 without either.
-   */
-  readonly at: number;
-  /** When the recent copy last had all committed entries, as far as its keys say; or else 0. */
-  readonly completeAt: number;
-  /** Set if nothing follows the backup, so that the archive may end before it. */
-  readonly findSkipped: (() => Promise<SkippedEntries | undefined>) | undefined;
+  /** Whether the last round of new entries has left none waiting. */
+  isCaughtUp: boolean;
 }
 
 /** Uploads what follows the end of the recent copy, into both copies. */
-async function uploadNewEntries(task: LeaderUploadState): Promise<void> {
+async function uploadNewEntries(task: LeaderUploadState): Promise<UploadEnd> {
   const { term, signal, ends } = task;
-  const lasting = new LogChunkPacker((piece) => putLogChunk("lasting", task, piece));
+  const lasting = new LogChunkPacker(async (piece) => {
+    await putLogChunk("lasting", task, piece);
+  });
   let log: LeaderWalReader | undefined;
   let unreadableSince: number | undefined;
   let counts = false;
@@ -147,32 +156,37 @@ async function uploadNewEntries(task: LeaderUploadState): Promise<void> {
   let missing: bigint | undefined;
   /** Starts as true, because an earlier upload may have reported a gap that must be cleared. */
   let hasGap = true;
-  let { at: uploadedAt, completeAt } = ends;
+  let { completeAt } = ends;
+  let restorableAt = ends.at || Date.now();
   let hasWarned = false;
   const next = (): bigint => log?.next ?? BigInt(ends.recent.index) + 1n;
   const opened = performance.now();
+  let backupCheckAt = opened + backupCheckIntervalMs;
   try {
     while (!signal.aborted) {
       const began = performance.now();
       const askedAt = Date.now();
       const applied = await readAppliedEntry(task, next());
-      if (applied === undefined) return;
+      if (applied === undefined) break;
       const { index, reading } = applied;
       const knownAt = Date.now();
       log ??= await openWalAfterArchive("recent", task);
       const from = next();
       const read = index < from ? undefined : await log?.piece(index, reading, completeAt);
+      const isComplete = (task.isCaughtUp = index < next());
       if (read !== undefined) {
         if (read.first > from) {
           task.say(`entries ${from} to ${read.first - 1n} are in no log: a backup is due`);
-          if (missing === undefined) await task.gap?.(uploadedAt);
-          [missing, hasGap] = [read.first - 1n, true];
+          missing = read.first - 1n;
         }
-        uploadedAt = knownAt;
-        const piece = addHashAndCommitTime(read, knownAt);
+        if (missing !== undefined || !isComplete) {
+          await task.gap?.(restorableAt);
+          hasGap = true;
+        }
+        const piece = isComplete ? addHashAndCommitTime(read, knownAt) : stampLateChunk(task, read);
         await awaitBothSettled(putLogChunk("recent", task, piece), lasting.add(piece));
+        if (missing === undefined) restorableAt = piece.committedAt;
       }
-      const isComplete = index < next();
       unreadableSince = read === undefined && !isComplete ? (unreadableSince ?? began) : undefined;
       if (
         unreadableSince !== undefined &&
@@ -182,10 +196,14 @@ async function uploadNewEntries(task: LeaderUploadState): Promise<void> {
           `etcd has applied entry ${index}, and its log cannot be read from ${from} on`,
         );
       }
-      if (missing !== undefined && (await hasBackupWithEntry(task, missing))) missing = undefined;
-      if (hasGap && missing === undefined && unreadableSince === undefined) {
-        await task.gap?.(undefined);
-        hasGap = false;
+      if (isComplete && missing === undefined) {
+        if (hasGap) await task.gap?.(undefined);
+        [hasGap, restorableAt] = [false, knownAt];
+        backupCheckAt = performance.now() + backupCheckIntervalMs;
+      } else if (performance.now() >= backupCheckAt) {
+        if (await hasNewBackupWithEntry(task, ends, { term, index }, missing ?? next()))
+          return "overtaken";
+        backupCheckAt = performance.now() + backupCheckIntervalMs;
       }
       if (isComplete) {
         completeAt = askedAt;
@@ -203,11 +221,17 @@ async function uploadNewEntries(task: LeaderUploadState): Promise<void> {
       const turn = isComplete
         ? 1000 * task.seconds - early
         : (read?.bytes.length ?? catchUpBytesPerMs) / catchUpBytesPerMs;
-      if (!(await waitWhileLeader(began + turn, task))) return;
+      if (!(await waitWhileLeader(began + turn, task))) break;
     }
+    return "ended";
   } finally {
     await lasting.finishUpload().finally(async () => log?.close());
   }
+}
+
+/** Dates a chunk that later entries have followed already by its commit, not by its upload. */
+function stampLateChunk({ commits }: LeaderUploadState, chunk: LogChunk): StampedLogChunk {
+  return addHashAndCommitTime(chunk, commits.findCommitTime(chunk.last));
 }
 
 /**
@@ -248,8 +272,7 @@ async function backfillLongTermArchive(task: LeaderUploadState): Promise<void> {
       if (log === undefined && (await task.statusAsLeader()) !== undefined)
         log = await openWalAfterArchive("lasting", task);
       const piece = await log?.piece(upTo);
-      if (piece !== undefined)
-        await putLogChunk("lasting", task, addHashAndCommitTime(piece, Date.now()));
+      if (piece !== undefined) await putLogChunk("lasting", task, stampLateChunk(task, piece));
       else if (log !== undefined) return;
       await sleep((piece?.bytes.length ?? 100 * catchUpBytesPerMs) / catchUpBytesPerMs);
     }
@@ -259,17 +282,24 @@ async function backfillLongTermArchive(task: LeaderUploadState): Promise<void> {
 }
 
 /**
- * Uploads the entries between the archive's end and a later backup, while the WAL has them. The
- * backup holds their writes, so new entries neither wait for this nor stop if it fails.
+ * Uploads the entries that uploads have skipped for a backup, while the WAL has them. The backup
+ * holds their writes, so this waits whenever new entries do, and those go on if it fails.
  */
 async function backfillSkippedEntries(task: LeaderUploadState): Promise<void> {
+  const { bucket, logFolder, member, signal } = task;
+  const waitForTurn = async (): Promise<boolean> => {
+    while (!task.isCaughtUp && !signal.aborted) await sleep(backfillPollMs);
+    return !signal.aborted;
+  };
   try {
-    const skipped = task.signal.aborted ? undefined : await task.ends.findSkipped?.();
-    if (skipped === undefined) return;
-    for await (const { copy, piece } of readSkippedEntries(task.logFolder, task.term, skipped)) {
-      if (task.signal.aborted) return;
-      await putLogChunk(copy, task, addHashAndCommitTime(piece, Date.now()));
-      await sleep(piece.bytes.length / catchUpBytesPerMs);
+    if (!(await waitForTurn())) return;
+    for (const skipped of await findSkippedEntries(bucket, logFolder, task.ends)) {
+      for await (const piece of readSkippedEntries(logFolder, task.term, skipped)) {
+        if (!(await waitForTurn())) return;
+        const key = await putLogChunk(skipped.copy, task, stampLateChunk(task, piece));
+        if (skipped.copy === "lasting") await tagLateObject(bucket, member, key);
+        await sleep(piece.bytes.length / catchUpBytesPerMs);
+      }
     }
   } catch (error) {
     task.say(`cannot archive the log from before the newest backup: ${describeError(error)}`);
@@ -320,55 +350,12 @@ async function isReportedAsLeader(
   return (await readReportedLeaders(bucket, generation, roster)).get(Number(term)) === member;
 }
 
-/** Whether this member has taken a backup that contains an entry. */
-async function hasBackupWithEntry(
-  { bucket, generation, member }: ArchiveUploadOptions,
-  index: bigint,
-): Promise<boolean> {
-  const rank = (await findNewestBackup(bucket, [member], {}, generation))?.rank;
-  return rank?.generation === generation && rank.index >= index;
-}
-
-/**
- * Finds where the log archive ends. Ignores objects that claim to be newer than this leader's log,
- * and objects that a restore would ignore, so that their entries are uploaded again.
- */
-async function findArchiveEnds(
-  { bucket, generation, member, roster, raisedIndex }: ArchiveUploadOptions,
-  leader: { readonly term: bigint; readonly index: bigint },
-): Promise<ArchiveEndPositions> {
-  const isOurs = ({ rank }: { readonly rank: LogPosition }): boolean =>
-    rank.generation === generation && rank.term <= leader.term && rank.index <= leader.index;
-  // This member knows that it leads, even before the others report it.
-  const reported = await readReportedLeaders(bucket, generation, roster);
-  const leaders = new Map([...reported, [Number(leader.term), member]]);
-  const backups = (await listBackups(bucket, generation)).filter(isOurs);
-  const origin =
-    raisedIndex === undefined ? { term: 0, index: 0 } : { term: 1, index: raisedIndex };
-  const newest = backups[0]?.rank ?? { generation, ...origin };
-  const { byLeader, journal } = await findLeaderBackupAndLog(bucket, leaders, backups, newest);
-  const start = byLeader?.rank ?? newest;
-  const logOf = (copy: LogArchiveTier): GaplessLog => {
-    const own = journal.filter(({ isRecent = false }) => isRecent === (copy === "recent"));
-    return findGaplessLog(start, own.filter(isOurs));
-  };
-  const recent = logOf("recent");
-  const takenAt = (byLeader ?? backups[0])?.takenAt ?? 0;
-  const at = recent.objects.at(-1)?.committedAt ?? takenAt;
-  // Entries that were committed already may have been waiting behind a full object.
-  const whole = recent.objects.findLast(({ bytes = 0 }) => bytes < targetChunkBytes);
-  const completeAt = whole?.committedAt ?? takenAt;
-  const ranks = backups.map(({ rank }) => rank);
-  const findSkipped =
-    recent.objects.length > 0 ? undefined : () => findSkippedEntries(bucket, leaders, ranks, start);
-  return { start, recent: recent.end, lasting: logOf("lasting").end, at, completeAt, findSkipped };
-}
-
+/** Returns the object's key. */
 async function putLogChunk(
   copy: LogArchiveTier,
   task: ArchiveUploadOptions,
   { term, first, last, bytes, sha256, committedAt }: StampedLogChunk,
-): Promise<void> {
+): Promise<string> {
   const key = buildArchiveKey({
     member: task.member,
     rank: { generation: task.generation, term: Number(term), index: Number(last) },
@@ -380,4 +367,5 @@ async function putLogChunk(
   // `refused` means that an earlier attempt was stored. The key contains the hash, so it holds the
   // same bytes.
   await retryWhileThrottled(() => task.bucket.create(key, bytes, sha256));
+  return key;
 }

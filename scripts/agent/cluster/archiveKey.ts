@@ -15,7 +15,7 @@ import {
   splitArchiveKey,
   type ArchiveKeyFields,
 } from "../../../components/contract/stored/archiveKey.ts";
-import { zeroPad } from "../../../components/contract/stored/backupKey.ts";
+import { formatLogPosition, zeroPad } from "../../../components/contract/stored/backupKey.ts";
 import type { LogPosition } from "./logPosition.ts";
 
 /** An object of the log archive, as its key describes it. */
@@ -33,12 +33,11 @@ const formatKeyTimestamp = (milliseconds: number): string =>
 /** Where a listing starts to find all objects of a member that reach beyond a position. */
 export function buildArchiveStartKey(
   member: string,
-  { generation, term, index }: LogPosition,
+  position: LogPosition,
   isRecent = false,
 ): string {
-  const numbers = [`g${zeroPad(generation, 6)}`, `t${zeroPad(term, 10)}`, `i${zeroPad(index, 16)}`];
   const folder = isRecent ? bucketKeys.recentArchive(member) : bucketKeys.journal(member);
-  return `${folder}${numbers.join("-")}`;
+  return folder + formatLogPosition(position);
 }
 
 export function buildArchiveKey(object: Omit<LogArchiveObject, "key">): string {

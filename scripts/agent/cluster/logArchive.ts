@@ -114,6 +114,46 @@ export function findGaplessLog(after: LogPosition, all: readonly LogArchiveObjec
     : { objects, end, gap: { first: end.index + 1, last: next.first - 1, before: next.key } };
 }
 
+/** The entries after a position, up to `last`. */
+export interface MissingRange {
+  readonly after: LogPosition;
+  readonly last: number;
+}
+
+/** Lists what the objects lack of the log between a position and entry `last`, in log order. */
+export function listMissingRanges(
+  from: LogPosition,
+  all: readonly LogArchiveObject[],
+  last: number,
+): MissingRange[] {
+  const ranges: MissingRange[] = [];
+  for (let log = findGaplessLog(from, all); log.end.index < last;) {
+    const index = Math.min(log.gap?.last ?? last, last);
+    ranges.push({ after: log.end, last: index });
+    log = findGaplessLog({ ...log.end, index }, all);
+  }
+  return ranges;
+}
+
+/** One page of a listing has this much of the long-term copy, and none of it has expired. */
+const searchedArchiveMs = 12 * 3_600_000;
+
+/**
+ * Where to start listing the long-term copy for what leaders may still be uploading.
+ *
+ * @param backups sorted newest first
+ */
+export function findSearchOrigin(
+  backups: readonly { readonly rank: LogPosition; readonly takenAt: number }[],
+  generation: number,
+  now: number,
+): LogPosition {
+  const old = backups.find(
+    ({ rank, takenAt }) => rank.generation === generation && now - takenAt > searchedArchiveMs,
+  );
+  return old?.rank ?? { generation, term: 0, index: 0 };
+}
+
 /** All entries up to `index` were known to be committed at `at`, in milliseconds since 1970. */
 export interface CommitTime {
   readonly index: number;

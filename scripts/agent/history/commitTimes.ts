@@ -3,8 +3,8 @@
  * that its entries came after the upload before it.
  */
 
+import { targetChunkBytes } from "../../../components/contract/stored/archiveKey.ts";
 import { getBackupCommitTime } from "../../../components/contract/stored/backupKey.ts";
-import { targetChunkBytes } from "../adapters/datadir/wal/entries.ts";
 import { findGaplessLog, listCommitTimes, type CommitTime } from "../cluster/logArchive.ts";
 import { listBackupsInLog, type LogWindow } from "./logWindow.ts";
 

@@ -14,8 +14,10 @@ import { readLastGoodRecord } from "../adapters/machine/goodRecord.ts";
 import { paths } from "../adapters/os/paths.ts";
 import { readVolumeMarker } from "../adapters/volume/filesystem.ts";
 import { confirmLeaderAndTerm } from "../archive/logArchiver.ts";
+import { listBackups } from "../backup/store.ts";
 import { buildArchiveStartKey } from "../cluster/archiveKey.ts";
 import { buildLeaderReportKey } from "../cluster/leaderReports.ts";
+import { findSearchOrigin } from "../cluster/logArchive.ts";
 import type { LogPosition } from "../cluster/logPosition.ts";
 import { findMemberByPeerUrl } from "../cluster/memberList.ts";
 import { ArchiveStallTracker, type ArchiveLookResult } from "../decisions/member/archiveStall.ts";
@@ -62,7 +64,12 @@ export function createArchiveWatchTick(
         ![paths.hang, paths.leave].some((path) => existsSync(path));
       if (!isFit) return;
       setPauseMs(recheckMs);
-      if (!tracker.shouldTakeOver(backup.journalSeconds ?? Infinity, readClockSeconds())) return;
+      const isOverdue = (): boolean =>
+        tracker.shouldTakeOver(backup.journalSeconds ?? Infinity, readClockSeconds());
+      if (!isOverdue()) return;
+      const storedAt = await findNewestUploadTime(machine, leader.name, record.generation);
+      tracker.recordUpload(storedAt, Date.now(), readClockSeconds());
+      if (!isOverdue()) return;
       const move = {
         from: leader.name,
         to: { id: status.id, name: member },
@@ -80,6 +87,21 @@ export function createArchiveWatchTick(
 async function hasComparedKeys(): Promise<boolean> {
   const { pid } = await new EtcdServiceWatch().look();
   return (await readFileIfExists(paths.comparedEtcd)) === String(pid);
+}
+
+/**
+ * When a leader last stored an object, by S3's clock. The long-term copy is short to list, and an
+ * upload that is behind adds to it with every chunk.
+ */
+async function findNewestUploadTime(
+  { bucket }: Machine,
+  leader: string,
+  generation: number,
+): Promise<number | undefined> {
+  const origin = findSearchOrigin(await listBackups(bucket, generation), generation, Date.now());
+  const after = buildArchiveStartKey(leader, origin);
+  const { objects } = await bucket.list(bucketKeys.lastingArchive(leader), { after });
+  return objects.reduce((newest, { storedAt = 0 }) => Math.max(newest, storedAt), 0) || undefined;
 }
 
 async function lookForEntry(

@@ -12,6 +12,7 @@ import { computeEtcdRates, type EtcdCounters } from "../adapters/etcd/metrics.ts
 import type { AgentState } from "../adapters/machine/agentState.ts";
 import { getQuotaBytes } from "../adapters/machine/etcdEnvironment.ts";
 import { maxClockSkewMs } from "../decisions/backup/backupSchedule.ts";
+import { findArchivedTime } from "../decisions/upkeep/upkeepPlan.ts";
 import { hasDrillPassed, type DrillResult } from "../decisions/backup/drill.ts";
 import type { BackupCopyState } from "./backupCopy.ts";
 import { hasRecentDataLoss, type DataLossState } from "./dataLoss.ts";
@@ -322,7 +323,7 @@ export function computeMetricValues(
       config.backup.journalSeconds === undefined
         ? undefined
         : isLeader
-          ? since(view.archiveGapSince ?? lastDone(view.archivedAt))
+          ? since(findArchivedTime(view, earlier.since))
           : 0,
     ...(earlier.copy && { copyLagSeconds: since(earlier.copy.pending?.since ?? now) }),
     drillAgeSeconds: drills && since(lastDone(drilled?.provenAt)),

@@ -44,8 +44,8 @@ export interface UpkeepObservation extends UpkeepFacts {
   readonly counters: EtcdCounters | undefined;
   /** Members whose prefix has backups that no agent would write. */
   readonly distrusted: ReadonlySet<string>;
-  /** When the log archive last had every committed entry, in ms since 1970; undefined if never. */
-  readonly archivedAt: number | undefined;
+  /** Why this member's etcd or volume gave no answer. No backup or drill is due without one. */
+  readonly lookProblem: string | undefined;
   readonly agent: AgentState | undefined;
   readonly certificateDaysLeft: number | undefined;
   readonly memoryUsedPercent: number | undefined;
@@ -62,9 +62,12 @@ export async function observeForUpkeep(
   config: MemberConfig,
   tls: ClientTls | undefined,
   seen: Record<string, string>,
+  ownTimeoutMs: number = etcdCallTimeoutMs,
 ): Promise<UpkeepObservation> {
-  const marker = await readVolumeMarker().catch(() => undefined);
-  const { own, alarms, memberCount } = await queryLocalEtcd(machine.member, config.address, tls);
+  const [markerResult] = await Promise.allSettled([readVolumeMarker()]);
+  const marker = getFulfilledValue(markerResult);
+  const self = { name: machine.member, address: config.address };
+  const { own, alarms, memberCount, lookProblem } = await queryLocalEtcd(self, tls, ownTimeoutMs);
   const record = await readTrustedRecord(machine, own.healthy ? marker : undefined);
   const roster = record?.roster ?? config.initialMembers;
   const names = roster.map(({ name }) => name);
@@ -98,6 +101,7 @@ export async function observeForUpkeep(
     members: [own, ...others],
     alarms,
     memberCount,
+    lookProblem: lookProblem ?? describeFailure("the volume's marker cannot be read", markerResult),
     certificateDaysLeft: await certificateDaysLeft(machine, Date.now()),
     memoryUsedPercent: await readMemoryPeak().catch(() => undefined),
     isRootDiskFull: await isRootDiskFull(),
@@ -142,16 +146,16 @@ async function queryMemberStatus(
 
 /** Queries this machine's etcd for its status, the alarms and the member count. */
 async function queryLocalEtcd(
-  name: string,
-  address: string,
+  { name, address }: Pick<RosterMember, "name" | "address">,
   tls: ClientTls | undefined,
-): Promise<Pick<UpkeepObservation, "own" | "alarms" | "memberCount">> {
+  timeoutMs: number,
+): Promise<Pick<UpkeepObservation, "own" | "alarms" | "memberCount" | "lookProblem">> {
   const [status, list, alarms] =
     tls === undefined
       ? []
       : await withEtcdClient(
           address,
-          etcdCallTimeoutMs,
+          timeoutMs,
           (etcd) => Promise.allSettled([etcd.status(), etcd.members(), etcd.alarms()]),
           tls,
         );
@@ -161,7 +165,18 @@ async function queryLocalEtcd(
     own: { name, address, status: own, healthy: own !== undefined && members !== undefined },
     alarms: getFulfilledValue(alarms),
     memberCount: members?.length,
+    lookProblem:
+      describeFailure("etcd gives no status", status) ??
+      describeFailure("etcd confirms no quorum", list),
   };
+}
+
+function describeFailure(
+  what: string,
+  result: PromiseSettledResult<unknown> | undefined,
+): string | undefined {
+  if (result?.status !== "rejected") return undefined;
+  return `${what}, so no backup or drill can start: ${describeError(result.reason)}`.slice(0, 2000);
 }
 
 const getFulfilledValue = <T>(result: PromiseSettledResult<T> | undefined): T | undefined =>

@@ -2,7 +2,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 
-import { readAgentTls, withEtcdClient, type EtcdEndpoint } from "../adapters/etcd/client.ts";
+import { readAgentTls } from "../adapters/etcd/client.ts";
 import { requestPreload } from "../adapters/etcd/preloadRequests.ts";
 import {
   loadApprovedState,
@@ -13,14 +13,12 @@ import { withLock } from "../adapters/os/lock.ts";
 import { describeError, logLine } from "../adapters/os/log.ts";
 import { paths } from "../adapters/os/paths.ts";
 import { listDivergedCopies } from "../adapters/volume/divergedCopies.ts";
-import { removeWorkFolder } from "../adapters/volume/scratch.ts";
 import { isBackupCopied } from "../backup/store.ts";
 import { takeBackup, UnprovenBackupError } from "../backup/take.ts";
 import type { BackupInfo } from "../cluster/backupKey.ts";
 import { trackLogGrowth } from "../decisions/backup/backupSchedule.ts";
-import { formatDrillResult, type DrillResult } from "../decisions/backup/drill.ts";
 import {
-  confirmedGeneration,
+  isBackupUrgent,
   planArchiveExpiry,
   planBackup,
   planDefragmentation,
@@ -32,6 +30,7 @@ import {
 import { isUpdateLockHeld, withUpdateLock } from "../rollout/updateLock.ts";
 import { syncAuthIfDue, isAuthSyncDue } from "./accessTask.ts";
 import { runDefragAction } from "./defragment.ts";
+import { drillIfDue } from "./drillTask.ts";
 import { requireSpaceToDefragment } from "./freeSpace.ts";
 import {
   confirmCopiedProof,
@@ -48,12 +47,15 @@ import { checkSourceIfDue, findDueSourceCheck } from "./sourceCheck.ts";
 import { hasFoundDamagedValues, trackDataLoss } from "./dataLoss.ts";
 import { computeMetricValues, publishMetrics } from "./metrics.ts";
 import { observeForUpkeep, type UpkeepObservation, readTlsIfInstalled } from "./observe.ts";
-import { recordEvent } from "../adapters/machine/eventSpool.ts";
 import { listUnprovenBackups } from "../backup/unproven.ts";
 
 const minuteMs = 60_000;
 
-const drillCallTimeoutMs = 120_000;
+/** A run has work that is due, and the lowest share of a busy CPU, so it waits longer for etcd. */
+const runLookTimeoutMs = 10_000;
+
+/** How often a run looks for an urgent backup during its drill. */
+const urgentBackupCheckMs = 10_000;
 
 /** The result of an upkeep run. */
 export interface UpkeepResult {
@@ -106,7 +108,12 @@ class UpkeepRun {
   }
 
   async checkDue(): Promise<boolean> {
+    const hasFailedBefore = this.#state.lookProblem !== undefined;
     const view = await this.#look();
+    // `status` has better words for a member that does not serve, and a restart needs no warning.
+    if (view.lookProblem !== undefined && hasFailedBefore && view.agent?.state === "running") {
+      this.#problems["look"] = view.lookProblem;
+    }
     await this.#part("metrics", () => this.#publish(view));
     if (view.bucketProblem !== undefined) {
       this.#problems["backup"] = view.bucketProblem.slice(0, 2000);
@@ -128,12 +135,15 @@ class UpkeepRun {
   }
 
   async runDueTasks(): Promise<UpkeepResult> {
-    const view = await this.#look();
+    const view = await this.#look(runLookTimeoutMs);
+    if (view.lookProblem !== undefined) this.#problems["look"] = view.lookProblem;
     await this.#part("metrics", () => this.#publish(view));
     const ended = new AbortController();
     // Repeat metrics and access control during tasks that take minutes: missing metrics raise
     // alarms, and wrong access control locks clients out.
-    const meanwhile = [this.#everyMinute("metrics", (now) => this.#publish(now), ended.signal)];
+    const meanwhile: Promise<unknown>[] = [
+      this.#everyMinute("metrics", (now) => this.#publish(now), ended.signal),
+    ];
     try {
       await this.#part("access", () => this.#access(view));
       meanwhile.push(this.#everyMinute("access", (now) => this.#access(now), ended.signal));
@@ -142,19 +152,12 @@ class UpkeepRun {
         // Observe again, because leadership may have moved during a long backup.
         await this.#part("defragmentation", async () => this.#defragmentInTurn());
       }
-      await this.#part("source", () => checkSourceIfDue(view));
-      await this.#part("drill", () => this.#drill(view));
-      await this.#part("thinning", async () => {
-        // The task `backup` reports a bucket that does not answer.
-        if (view.bucketProblem === undefined) this.#remember(await readKeepDays(view));
-        this.#remember(await confirmCopiedProof(view, this.#state));
-        this.#remember(await thinOutBackups(view, this.#state));
-        this.#remember(await expireSources(view, this.#state));
-      });
-      await this.#part("journal", async () => {
-        this.#remember(await expireArchivedLog(view, this.#state));
-      });
-      await this.#part("cleanup", () => deleteExpiredFolders(view, this.#state));
+      // The process ends with the run, and these tasks with it. They survive a kill at any step.
+      const urgent = this.#waitForUrgentBackup(ended.signal);
+      meanwhile.push(urgent);
+      if ((await Promise.race([this.#drillAndExpire(view), urgent])) === "urgent") {
+        this.#did("gave way to a backup that is due: the next run takes it");
+      }
     } finally {
       ended.abort();
       await Promise.all(meanwhile);
@@ -167,19 +170,49 @@ class UpkeepRun {
     return { member: this.#machine.member, done: this.#done, problems: this.#problems };
   }
 
-  async #look(): Promise<UpkeepObservation> {
+  async #drillAndExpire(view: UpkeepObservation): Promise<undefined> {
+    await this.#part("source", () => checkSourceIfDue(view));
+    await this.#part("drill", () => this.#drill(view));
+    await this.#part("thinning", async () => {
+      // The task `backup` reports a bucket that does not answer.
+      if (view.bucketProblem === undefined) this.#remember(await readKeepDays(view));
+      this.#remember(await confirmCopiedProof(view, this.#state));
+      this.#remember(await thinOutBackups(view, this.#state));
+      this.#remember(await expireSources(view, this.#state));
+    });
+    await this.#part("journal", async () => {
+      this.#remember(await expireArchivedLog(view, this.#state));
+    });
+    await this.#part("cleanup", () => deleteExpiredFolders(view, this.#state));
+  }
+
+  async #waitForUrgentBackup(signal: AbortSignal): Promise<"urgent" | undefined> {
+    while (await sleep(urgentBackupCheckMs, true, { signal }).catch(() => false)) {
+      // The minutely tasks report a look that throws.
+      const view = await this.#look(runLookTimeoutMs).catch(() => undefined);
+      if (view !== undefined && isBackupUrgent(view, this.#state)) return "urgent";
+    }
+    return undefined;
+  }
+
+  async #look(ownTimeoutMs?: number): Promise<UpkeepObservation> {
     const { config } = await loadApprovedState(this.#machine);
     const view = await observeForUpkeep(
       this.#machine,
       config,
       await readTlsIfInstalled(),
       this.#state.newestSeen,
+      ownTimeoutMs,
     );
-    const { newest, counters } = view;
+    const { newest, counters, lookProblem } = view;
+    if (lookProblem !== undefined && this.#state.lookProblem === undefined) {
+      logLine(`upkeep cannot look: ${lookProblem}`);
+    }
     this.#newest = newest;
     this.#state = {
       ...this.#state,
       ...(newest === undefined ? {} : { newest: { key: newest.key, takenAt: newest.takenAt } }),
+      lookProblem,
       ...trackRole(view, this.#state),
       ...trackDefragWaits(view, this.#state),
     };
@@ -249,11 +282,16 @@ class UpkeepRun {
     if (due === undefined) {
       return;
     }
-    const backup = await takeBackup(this.#machine, due).catch((error: unknown) => {
-      if (!(error instanceof UnprovenBackupError)) throw error;
-      logLine(error.message);
-      return error.backup;
-    });
+    const attempt = { startedAt: Date.now(), inUseBytes: view.own.status?.dbInUseBytes ?? 0 };
+    const backup = await takeBackup(this.#machine, due)
+      .catch((error: unknown) => {
+        if (!(error instanceof UnprovenBackupError)) throw error;
+        logLine(error.message);
+        return error.backup;
+      })
+      .finally(() => {
+        this.#remember({ lastAttempt: { ...attempt, endedAt: Date.now() } });
+      });
     this.#newest = backup;
     this.#did(`backup ${backup.key}`);
     this.#state.newestSeen[backup.member] = backup.key;
@@ -315,43 +353,10 @@ class UpkeepRun {
   }
 
   async #drill(view: UpkeepObservation): Promise<void> {
-    // Delete the files of an interrupted drill. That is safe, as only one run exists at a time.
-    await removeWorkFolder("drill");
-    const { config } = view;
-    const generation = confirmedGeneration(view);
+    const state = { read: () => this.#state, remember: this.#remember.bind(this) };
     // The newest backup may be one that this run has taken since the observation.
-    const due = shouldRunDrill({ ...view, newest: this.#newest }, this.#state);
-    const tls = await readTlsIfInstalled();
-    if (!due || generation === undefined || tls === undefined) {
-      return;
-    }
-    this.#remember(await updateDrillTimes(view, this.#state));
-    const { drilled: last, drillTimes, thinned } = this.#state;
-    const earlier = { last, failedAt: drillTimes?.failedAt, provenRank: thinned?.proven };
-    const keep = async (drilled: DrillResult): Promise<void> => {
-      const drill = { ...formatDrillResult(drilled), by: this.#machine.member };
-      this.#state = { ...this.#state, drill, drilled };
-      await writeUpkeepState(this.#state);
-    };
-    const noteMismatch = async (): Promise<void> => {
-      this.#remember({ drillTimes: drillTimes && { ...drillTimes, failedAt: Date.now() } });
-      this.#remember(await updateDrillTimes(view, this.#state));
-      await writeUpkeepState(this.#state);
-    };
-    // Imported lazily, to keep the agent's memory small.
-    const { drillBackupAndLog } = await import("../archive/drill.ts");
-    const roster = view.members.map(({ name }) => name);
-    const runDrill = (etcd: EtcdEndpoint): Promise<DrillResult> =>
-      drillBackupAndLog(
-        { machine: this.#machine, config, etcd, generation, noteMismatch, ...earlier },
-        roster,
-        keep,
-      );
-    const drilled = await withEtcdClient(config.address, drillCallTimeoutMs, runDrill, tls);
-    await keep(drilled);
-    this.#remember(await updateDrillTimes(view, this.#state));
-    if (!formatDrillResult(drilled).ok) recordEvent("alarm", "a restore drill has failed");
-    this.#did(`drill: ${formatDrillResult(drilled).said}`);
+    const said = await drillIfDue({ ...view, newest: this.#newest }, state);
+    if (said !== undefined) this.#did(`drill: ${said}`);
   }
 
   #remember(changes: Partial<UpkeepState>): void {

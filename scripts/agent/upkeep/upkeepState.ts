@@ -9,7 +9,7 @@ import { unmanagedUsersSchema } from "../../../components/contract/api/agentResp
 import { readFileIfExists, writeFileDurably } from "../adapters/os/files.ts";
 import { etcdCountersSchema } from "../adapters/etcd/metrics.ts";
 import { paths } from "../adapters/os/paths.ts";
-import { logGrowthSchema } from "../decisions/backup/backupSchedule.ts";
+import { backupAttemptSchema, logGrowthSchema } from "../decisions/backup/backupSchedule.ts";
 import { drillResultSchema } from "../decisions/backup/drill.ts";
 import { drillTimesSchema } from "../decisions/backup/proof.ts";
 import { thinningInputsSchema } from "../decisions/backup/thinning.ts";
@@ -55,6 +55,9 @@ const upkeepStateSchema = z.object({
   logGrowth: logGrowthSchema.optional(),
   /** The last backup that upkeep took on this machine. */
   own: z.object({ at: epochMsSchema, generation: z.number() }).optional(),
+  lastAttempt: backupAttemptSchema.optional(),
+  /** Why the last look could not tell what is due, if so. */
+  lookProblem: messageSchema.optional(),
   /** Says why the newest backup has passed neither its check nor a drill here, if so. */
   unproven: messageSchema.optional(),
   /** The last restore drill on this machine: its summary for `status`, and its full result. */

@@ -1,6 +1,6 @@
 /** Reads a cluster's generation, reports, notices and restorable period from its bucket. */
 
-import { NoSuchKey, paginateListObjectsV2, type S3Client } from "@aws-sdk/client-s3";
+import { NoSuchKey } from "@aws-sdk/client-s3";
 import { z } from "zod";
 import { errorMessage } from "../../../components/contract/util/errorMessage.ts";
 import { bucketKeys } from "../../../components/contract/names/storage.ts";
@@ -13,7 +13,6 @@ import {
   readJsonObject,
   listBucketObjects,
   readRecordSummary,
-  type ListedBackup,
 } from "../aws/backups.ts";
 import { createS3Client } from "../aws/bucketClient.ts";
 import { getAwsClientConfig } from "../aws/credentials.ts";
@@ -21,12 +20,7 @@ import { getProxyAgents } from "../aws/proxyAgent.ts";
 import { requireBackupBucket, type ClusterStackOutputs } from "../stack/outputs.ts";
 import { listReplacedCertificates, type ReplacedCertificate } from "./certificates.ts";
 import { listLossNoticeKeys, readPossibleDataLoss, type PossibleDataLoss } from "./dataLoss.ts";
-
-/** The period that `restore --at` accepts, in epoch milliseconds. The log archive may have gaps. */
-export interface RestorablePeriod {
-  readonly earliest: number;
-  readonly latest: number;
-}
+import { readRestorablePeriod, type RestorablePeriod } from "./restorablePeriod.ts";
 
 type BucketFact =
   | "withoutQuorum"
@@ -99,12 +93,15 @@ export async function readBucketStatus(stack: ClusterStackOutputs): Promise<Back
         : [];
     });
     const listing = listBucketBackups(client, bucket, generation);
-    const period = listing.then(async (backups) => {
-      const ends = stack.members.map(async ({ name }) =>
-        findLogArchiveEnds(client, bucket, name, backups[0]),
-      );
-      return findRestorablePeriod(backups, (await Promise.all(ends)).flat());
-    });
+    const names = stack.members.map(({ name }) => name);
+    const period = listing.then((backups) =>
+      readRestorablePeriod(
+        client,
+        bucket,
+        names,
+        backups.map(({ key }) => key),
+      ),
+    );
     const replaced = listBucketObjects(client, bucket, bucketKeys.certificates).then((markers) =>
       listReplacedCertificates(
         markers.map(({ Key = "" }) => Key),
@@ -144,60 +141,4 @@ export async function readBucketStatus(stack: ClusterStackOutputs): Promise<Back
   } catch (error) {
     return { problem: errorMessage(error) };
   }
-}
-
-/** S3 answers with empty pages while it skips the delete markers of expired objects. */
-async function findFirstKey(
-  client: S3Client,
-  Bucket: string,
-  Prefix: string,
-): Promise<string | undefined> {
-  for await (const page of paginateListObjectsV2({ client, pageSize: 1 }, { Bucket, Prefix })) {
-    const key = page.Contents?.[0]?.Key;
-    if (key !== undefined) return key;
-  }
-  return undefined;
-}
-
-/** Finds a member's oldest and newest log archive objects, without listing those in between. */
-async function findLogArchiveEnds(
-  client: S3Client,
-  Bucket: string,
-  member: string,
-  newest: ListedBackup | undefined,
-): Promise<string[]> {
-  const keys: (string | undefined)[] = [];
-  let after = newest?.position;
-  if (after === undefined) return [];
-  for (const [Prefix, folder] of [
-    [bucketKeys.lastingArchive(member), bucketKeys.journal(member)],
-    [bucketKeys.recentArchive(member), bucketKeys.recentArchive(member)],
-  ] as const) {
-    const first = await findFirstKey(client, Bucket, Prefix);
-    const last: string | undefined = (
-      await listBucketObjects(client, Bucket, Prefix, folder + after)
-    ).at(-1)?.Key;
-    keys.push(first, last);
-    after = last?.slice(folder.length) ?? after;
-  }
-  return keys.filter((key) => key !== undefined);
-}
-
-/** The period runs from the oldest backup that the log archive covers to the newest object. */
-export function findRestorablePeriod(
-  backups: readonly Pick<ListedBackup, "takenAt">[],
-  logKeys: readonly string[],
-): RestorablePeriod | null {
-  const logged = logKeys
-    .map((key) =>
-      Date.parse(
-        key.replace(/^.*-(\d{4})(..)(..T..)(..)(..)(...)Z-\w+\.log$/, "$1-$2-$3:$4:$5.$6Z"),
-      ),
-    )
-    .filter((time) => !Number.isNaN(time));
-  // A backup's key has whole seconds, so only the next second is certainly after it.
-  const taken = backups.map(({ takenAt }) => Date.parse(takenAt) + 1000).sort((a, b) => a - b);
-  const earliest = taken.find((time) => time >= Math.min(...logged)) ?? taken.at(-1);
-  if (earliest === undefined) return null;
-  return { earliest, latest: Math.max(taken.at(-1) ?? 0, ...logged) };
 }

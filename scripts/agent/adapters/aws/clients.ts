@@ -33,6 +33,17 @@ const awsClientDefaults = {
 export const computeTransferTimeoutMs = (bytes = 0): number =>
   1000 * scaleTimeoutSeconds(600, bytes, 1);
 
+/**
+ * Options for a put from memory. A chunk of the log shares a slow link with a backup's parts, and
+ * would never arrive within the usual limit. A stalled connection still ends by `socketTimeout`.
+ */
+export function buildPutOptions(bytes: number): { readonly requestTimeout?: number } {
+  const requestTimeout = Math.ceil(bytes / minPutBytesPerMs);
+  return requestTimeout > awsClientDefaults.requestHandler.requestTimeout ? { requestTimeout } : {};
+}
+
+const minPutBytesPerMs = 64;
+
 /** S3 may take minutes to assemble the parts of an upload before it answers. */
 const multipartUploadTimeouts = { requestTimeout: 600_000, socketTimeout: 120_000 };
 

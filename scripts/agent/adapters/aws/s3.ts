@@ -14,7 +14,7 @@ import {
   nameFailedHead,
   nameUnreadableObject,
 } from "../../../../components/contract/util/unreadableObject.ts";
-import { declarePayloadHash, type AwsClients } from "./clients.ts";
+import { buildPutOptions, declarePayloadHash, type AwsClients } from "./clients.ts";
 import {
   findListedObject,
   hasAnyVersion,
@@ -285,7 +285,7 @@ export class Bucket implements ObjectStore {
           ...this.#headers(tags),
         });
         put.middlewareStack.add(declarePayloadHash(sha256), { step: "build" });
-        return s3.send(put);
+        return s3.send(put, buildPutOptions(bytes.length));
       });
       return "done";
     } catch (error) {

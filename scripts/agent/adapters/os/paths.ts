@@ -227,7 +227,7 @@ export const paths = {
   /** Everything committed before this file's modification time is in the log archive. */
   journal: `${agentRootFolder}/run/etcd-cluster/journal`,
   /**
-   * Exists while a gap in the log archive needs a backup. A restore would reach the file's
+   * Exists while the log archive is behind, or has a gap. A restore would reach the file's
    * modification time.
    */
   archiveGap: `${agentRootFolder}/run/etcd-cluster/journal-gap`,

@@ -33,6 +33,16 @@ export function trackLogGrowth(
   return { ...now, bytes: last.bytes + now.written - counted };
 }
 
+/** The last backup that a machine has tried, whether it was stored or not. */
+export const backupAttemptSchema = z.object({
+  startedAt: z.number(),
+  endedAt: z.number(),
+  /** The bytes in use in the database when it started. */
+  inUseBytes: z.number(),
+});
+
+export type BackupAttempt = z.infer<typeof backupAttemptSchema>;
+
 export interface BackupScheduleFacts {
   /** This member's role. Only the leader takes the scheduled backups, to avoid duplicates. */
   readonly status: Pick<MemberStatus, "id" | "leader" | "isLearner"> | undefined;
@@ -48,8 +58,11 @@ export interface BackupScheduleFacts {
   readonly since: number;
   /** Sizes of the log since the newest backup and of the database; absent without a log archive. */
   readonly log?: { readonly bytes: number; readonly dbBytes: number } | undefined;
-  /** Whether the log in the bucket has a gap that no backup covers. */
-  readonly hasLogGap?: boolean;
+  /** The time that a restore would reach, and `backup.journalSeconds`; absent without an archive. */
+  readonly archive?: { readonly reachedAt: number; readonly seconds: number } | undefined;
+  readonly lastAttempt?: BackupAttempt | undefined;
+  /** The bytes in use in the database. */
+  readonly inUseBytes?: number | undefined;
   /** When the recent steps that may have lost acknowledged writes took place. */
   readonly lossTimes?: readonly number[] | undefined;
   readonly everyMinutes: number;
@@ -81,6 +94,26 @@ function isLogLongEnoughForBackup({ log, own, now }: BackupScheduleFacts): boole
   return hasPaused && log !== undefined && log.bytes >= Math.max(log.dbBytes, minLogBytesForBackup);
 }
 
+/** An archive that is overdue by more than this is behind, as for the alarm journal-old. */
+const maxArchiveLagMs = 60_000;
+
+/** This machine's own backup counts at once, although the upload takes seconds to notice it. */
+function isArchiveBehind({ archive, own, now }: BackupScheduleFacts): boolean {
+  if (archive === undefined) return false;
+  const reachedAt = Math.max(archive.reachedAt, own !== undefined && own.at <= now ? own.at : 0);
+  return now - reachedAt > maxArchiveLagMs + 1000 * archive.seconds;
+}
+
+/**
+ * Whether the log still has the link to S3 to itself after a backup. It gets as long as that backup
+ * took, and less in proportion if the next one is smaller.
+ */
+function isTurnOfLog({ lastAttempt, inUseBytes = Infinity, now }: BackupScheduleFacts): boolean {
+  if (lastAttempt === undefined || now < lastAttempt.endedAt) return false;
+  const { startedAt, endedAt } = lastAttempt;
+  return now - endedAt < (endedAt - startedAt) * Math.min(1, inUseBytes / lastAttempt.inUseBytes);
+}
+
 /**
  * If the diverged member was the leader, the log archive and the newest backup may have its
  * revisions, so that every replay from there on differs. A recovery begins a new generation instead.
@@ -91,23 +124,23 @@ function hasDivergedSinceBackup(facts: BackupScheduleFacts): boolean {
   return lossTimes.some((at) => at > Math.max(newest.takenAt, own?.at ?? 0) && at <= now);
 }
 
+export type BackupDueReason = "formed" | "scheduled" | "grown" | "gap" | "diverged";
+
 /**
  * Why a backup is due now; undefined when none is. A compromised member can upload a backup with a
  * false name, so another member's backup delays the leader's own by one interval at most.
  */
-export function findBackupDueReason(
-  situation: BackupScheduleFacts,
-): "formed" | "scheduled" | "grown" | "gap" | "diverged" | undefined {
+export function findBackupDueReason(situation: BackupScheduleFacts): BackupDueReason | undefined {
   const { status, generation, corrupt, newest, own, since, everyMinutes, now } = situation;
   if (status?.leader === undefined || status.isLearner || generation === undefined || corrupt) {
     return undefined;
   }
   const leads = status.leader === status.id;
-  if (leads && situation.hasLogGap === true) {
-    return "gap";
-  }
   if (leads && hasDivergedSinceBackup(situation)) {
     return "diverged";
+  }
+  if (leads && isArchiveBehind(situation)) {
+    return isTurnOfLog(situation) ? undefined : "gap";
   }
   if (leads && isLogLongEnoughForBackup(situation)) {
     return "grown";

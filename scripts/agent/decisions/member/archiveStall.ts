@@ -13,6 +13,7 @@ export class ArchiveStallTracker {
   #awaited: LogPosition | undefined;
   #sinceSeconds: number | undefined;
   #hasTakenOver = false;
+  #lastStoredAt: number | undefined;
 
   /** Whether this member has taken the lead, and has seen no upload since. */
   get hasTakenOver(): boolean {
@@ -34,6 +35,19 @@ export class ArchiveStallTracker {
       // After an outage, the leader gets the whole time to catch up.
       this.#sinceSeconds = result === "missing" ? (this.#sinceSeconds ?? nowSeconds) : undefined;
     }
+  }
+
+  /**
+   * Counts the wait from the leader's newest upload, because one that is behind is no worse than its
+   * successor would be. An upload counts once, so a clock that is late cannot keep it young.
+   *
+   * @param storedAt by S3's clock, and `now` by this machine's, in milliseconds since 1970
+   */
+  recordUpload(storedAt: number | undefined, now: number, nowSeconds: number): void {
+    if (storedAt === undefined || storedAt === this.#lastStoredAt) return;
+    this.#lastStoredAt = storedAt;
+    const storedSeconds = nowSeconds - Math.max(0, now - storedAt) / 1000;
+    this.#sinceSeconds = Math.max(this.#sinceSeconds ?? storedSeconds, storedSeconds);
   }
 
   /** Once per stall: if no member can upload, leadership must not go round for ever. */

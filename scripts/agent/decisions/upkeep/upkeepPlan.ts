@@ -7,6 +7,9 @@ import type { VolumeMarker } from "../../cluster/volumeMarker.ts";
 import { mayBeCorrupt } from "../consistency/alarms.ts";
 import {
   findBackupDueReason,
+  maxClockSkewMs,
+  type BackupAttempt,
+  type BackupDueReason,
   type BackupScheduleFacts,
   type LogGrowth,
 } from "../backup/backupSchedule.ts";
@@ -45,9 +48,11 @@ export interface UpkeepFacts {
   readonly newest: BackupInfo | undefined;
   /** Why listing the backups in the bucket failed, if it did. */
   readonly bucketProblem: string | undefined;
+  /** When the log archive last had every committed entry, in ms since 1970; undefined if never. */
+  readonly archivedAt: number | undefined;
   /**
-   * Set while the log archive has a gap that no backup covers: the time that a restore would reach,
-   * in milliseconds since 1970.
+   * Set while the log archive is behind, or has a gap that no backup covers: the time that a
+   * restore would reach, in milliseconds since 1970.
    */
   readonly archiveGapSince: number | undefined;
   readonly now: number;
@@ -60,6 +65,7 @@ export interface UpkeepHistory {
   readonly leads?: boolean | undefined;
   readonly since?: number | undefined;
   readonly own?: BackupScheduleFacts["own"];
+  readonly lastAttempt?: BackupAttempt | undefined;
   readonly logGrowth?: LogGrowth | undefined;
   readonly drilled?: DrillResult | undefined;
   readonly drillTimes?: DrillTimes | undefined;
@@ -88,13 +94,30 @@ export function trackRole(
   return { since: leadsNow === leads ? Math.min(since, now) : now, leads: leadsNow };
 }
 
+/**
+ * The time that a restore would reach, for a member that leads since `since`. A time in the future
+ * is from a clock that has been set back since.
+ */
+export function findArchivedTime(
+  { archiveGapSince, archivedAt = 0, now }: UpkeepFacts,
+  since: number,
+): number {
+  return (
+    archiveGapSince ?? (archivedAt > now + maxClockSkewMs ? since : Math.max(archivedAt, since))
+  );
+}
+
 /** Why this member should take a backup now; undefined if it should not. */
-export function planBackup(facts: UpkeepFacts, history: UpkeepHistory): string | undefined {
+export function planBackup(
+  facts: UpkeepFacts,
+  history: UpkeepHistory,
+): BackupDueReason | undefined {
   if (facts.bucketProblem !== undefined) return undefined;
   const { config, newest, now, alarms } = facts;
   const { status } = facts.own;
-  const { own, since = now, logGrowth } = history;
-  const archivesLog = config.backup.journalSeconds !== undefined;
+  const { own, since = now, logGrowth, lastAttempt } = history;
+  const { journalSeconds: seconds } = config.backup;
+  const archivesLog = seconds !== undefined;
   const log = logGrowth && status && { bytes: logGrowth.bytes, dbBytes: status.dbSizeBytes };
   return findBackupDueReason({
     status,
@@ -105,10 +128,18 @@ export function planBackup(facts: UpkeepFacts, history: UpkeepHistory): string |
     everyMinutes: config.backup.everyMinutes,
     generation: confirmedGeneration(facts),
     log: archivesLog ? log : undefined,
-    hasLogGap: archivesLog && facts.archiveGapSince !== undefined,
+    archive: archivesLog ? { reachedAt: findArchivedTime(facts, since), seconds } : undefined,
+    lastAttempt,
+    inUseBytes: status?.dbInUseBytes,
     lossTimes: history.dataLoss?.times,
     corrupt: mayBeCorrupt(alarms ?? [], status?.id),
   });
+}
+
+/** Whether a backup is due that cannot wait for a drill, because a restore needs it. */
+export function isBackupUrgent(facts: UpkeepFacts, history: UpkeepHistory): boolean {
+  const reason = planBackup(facts, history);
+  return reason === "gap" || reason === "diverged";
 }
 
 function toDefragMember({ name, status, healthy }: ObservedMember): DefragMember | [] {

@@ -5,13 +5,14 @@ import { mkdirSync, readdirSync, realpathSync, rmSync, symlinkSync, writeFileSyn
 import { createHash } from "node:crypto";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
+import { buildBackupKey } from "../../../../components/contract/stored/backupKey.ts";
 import {
   appendReading,
   parseChunkEntries,
 } from "../../../../scripts/agent/adapters/datadir/wal/entries.ts";
 import { WalFrameBuffer } from "../../../../scripts/agent/adapters/datadir/wal/frame.ts";
 import { walRecordTypes } from "../../../../scripts/agent/adapters/datadir/wal/protobuf.ts";
-import { buildArchiveKey } from "../../../../scripts/agent/cluster/archiveKey.ts";
+import { buildArchiveKey, parseArchiveKey } from "../../../../scripts/agent/cluster/archiveKey.ts";
 import { parseBackupKey } from "../../../../scripts/agent/cluster/backupKey.ts";
 import { buildLeaderReportKey } from "../../../../scripts/agent/cluster/leaderReports.ts";
 import { generateLongLog } from "../../../support/agent/archiveSupport.ts";
@@ -110,6 +111,25 @@ describe("the log after a backup", { timeout: scaleDeadline(300_000) }, () => {
       /not good: the replay differs .* revision 3, and the cluster was at most at 2$/,
     );
     assert.ok(!ok);
+  });
+
+  it("fails the drill for a gap, unless a backup has overtaken the upload meanwhile", async () => {
+    const object = parseArchiveKey(putLog("value".length)) ?? assert.fail();
+    const backup = parseBackupKey(cloud.backups().at(-1) ?? "") ?? assert.fail();
+    const after = (entries: number) => ({ ...object.rank, index: object.rank.index + entries });
+    cloud.put(buildArchiveKey({ ...object, first: after(10).index, rank: after(10) }), "later");
+    assert.match((await drill()).said, /the log after it is not good: entries .* are missing/);
+
+    const newer = buildBackupKey({ ...backup, rank: after(9) });
+    cloud.asked = (key) => {
+      if (key === backup.key) cloud.put(newer, "newer");
+    };
+    cluster.forget("m1");
+    await cluster.upkeep("m1");
+    cloud.asked = undefined;
+    cloud.objects.delete(newer);
+    assert.match(state().drill.said, /could not be tried: the upload has gone on from a newer/);
+    assert.ok(state().drill.ok);
   });
 
   it("is measured, and makes a backup due when it is long", async () => {

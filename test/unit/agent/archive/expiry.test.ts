@@ -1,7 +1,7 @@
 /** Tests the expiry of the log archive. */
 
 import type { Bucket } from "../../../../scripts/agent/adapters/aws/s3.ts";
-import { tagArchiveForExpiry } from "../../../../scripts/agent/archive/list.ts";
+import { tagArchiveForExpiry, tagLateObject } from "../../../../scripts/agent/archive/list.ts";
 import { buildArchiveKey } from "../../../../scripts/agent/cluster/archiveKey.ts";
 import { listedBucket } from "../listedBucket.ts";
 
@@ -42,5 +42,12 @@ describe("the log's expiry", () => {
     expect(await marked(3)).toEqual([entry(1, 9), entry(2, 1), entry(2, 2), entry(2, 3)]);
     expect(await marked(3)).toEqual([]);
     expect(await marked(4)).toEqual([entry(2, 4)]);
+  });
+
+  it("includes a backfilled object that it has passed", async () => {
+    await marked(4);
+    tagged.length = 0;
+    for (const key of [entry(1, 8), entry(2, 6)]) await tagLateObject(bucket, "m1", key);
+    expect(tagged).toEqual([entry(1, 8)]);
   });
 });

@@ -4,6 +4,8 @@ import {
   findLastIndexWithinLimits,
   sumArchivedLogBytes,
   findGaplessLog,
+  findSearchOrigin,
+  listMissingRanges,
   selectLeaderUploads,
 } from "../../../../scripts/agent/cluster/logArchive.ts";
 import {
@@ -187,5 +189,25 @@ describe("a log of three objects", () => {
     [40, 9, 999, 40],
   ])("after entry %i, within %i objects and %i bytes, ends at %i", (index, objects, bytes, end) => {
     expect(findLastIndexWithinLimits(log, index, { objects, bytes })).toBe(end);
+  });
+});
+
+describe("the entries that an upload has skipped", () => {
+  const at = (index: number, term = 2) => ({ generation: 1, term, index });
+
+  it("are every range up to the backup that no object has", () => {
+    const objects = [piece(1, 10), piece(21, 30, { term: 3 }), piece(45, 50, { term: 3 })];
+    expect(listMissingRanges(at(0), objects, 40)).toEqual([
+      { after: at(10), last: 20 },
+      { after: at(30, 3), last: 40 },
+    ]);
+    expect(listMissingRanges(at(0), objects, 10)).toEqual([]);
+    expect(listMissingRanges(at(50, 3), objects, 60)).toEqual([{ after: at(50, 3), last: 60 }]);
+  });
+
+  it("are searched from the newest backup that is over twelve hours old", () => {
+    const backups = [3, 2, 1].map((hour) => ({ rank: at(hour), takenAt: hour * 3_600_000 }));
+    expect(findSearchOrigin(backups, 1, 15 * 3_600_000)).toEqual(at(2));
+    expect(findSearchOrigin(backups, 2, 15 * 3_600_000)).toEqual({ ...at(0, 0), generation: 2 });
   });
 });

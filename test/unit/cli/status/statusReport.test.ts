@@ -11,7 +11,6 @@ import { runReplaceVolumeCommand } from "../../../../scripts/cli/commands/replac
 import { runStatusCommand } from "../../../../scripts/cli/commands/status.ts";
 import type { SshSession } from "../../../../scripts/cli/remote/sshSession.ts";
 import { setClusterSelection } from "../../../../scripts/cli/stack/selection.ts";
-import { findRestorablePeriod } from "../../../../scripts/cli/status/bucket.ts";
 import { queryMemberStatus } from "../../../../scripts/cli/status/members.ts";
 import { CommandRefusedError } from "../../../../scripts/cli/terminal/errors.ts";
 import { buildLossNoticeKey } from "../../../../components/contract/stored/lossNotices.ts";
@@ -437,7 +436,7 @@ function fillBucket(failingPrefix = "none", moreKeys: readonly string[] = []): v
   const position = (day: string) => `g000001-t0000000002-i${day.padStart(16, "0")}`;
   const keys = ["01", "29"].flatMap((day) => [
     `backups/m1/${position(day)}-r${"1".repeat(16)}-202601${day}T000000Z-${"a".repeat(64)}.db`,
-    `journal/m1/${position(day)}-n1-202601${day}T000000000Z-abc.log`,
+    `journal/m1/${position(day)}-n00000001-202601${day}T000000000Z-${"a".repeat(64)}.log`,
   ]);
   keys.push(buildLossNoticeKey({ member: "m1", at: Date.now(), generation: 1 }), ...moreKeys);
   const record = { clusterUid: randomUUID(), generation: 1, source: { kind: "new" } };
@@ -498,21 +497,6 @@ test("a listing that times out hides no other fact of the bucket", async () => {
   const { text } = await showStatus();
   assert.match(text, /^notices of data loss: not known: slow$/m);
   assert.match(text, wholeMonth);
-});
-
-test("restorable times run from the oldest backup that has its log to the newest data", () => {
-  const backups = ["03", "01", "02"].map((day) => ({ takenAt: `2026-01-${day}T00:00:00Z` }));
-  const key = (time: string) => `journal/m1/recent/g000001-t2-i57-n16-202601${time}Z-abc.log`;
-  const times = (keys: string[]) =>
-    Object.values(findRestorablePeriod(backups, keys) ?? {}).map((at) =>
-      new Date(at as number).toISOString(),
-    );
-  assert.deepEqual(times([key("01T120000000"), "journal/m1/x", key("03T010203456")]), [
-    "2026-01-02T00:00:01.000Z",
-    "2026-01-03T01:02:03.456Z",
-  ]);
-  assert.deepEqual(times([]), ["2026-01-03T00:00:01.000Z", "2026-01-03T00:00:01.000Z"]);
-  assert.equal(findRestorablePeriod([], [key("01T120000000")]), null);
 });
 
 test("what a boot waits for is its last complaint on the console, until it is through", () => {

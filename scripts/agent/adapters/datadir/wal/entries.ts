@@ -1,5 +1,6 @@
 /** Reads a leader's committed entries in chunks, for the log archive. */
 
+import { targetChunkBytes } from "../../../../../components/contract/stored/archiveKey.ts";
 import type { RevisionReading } from "../../../cluster/revisionReadings.ts";
 import { BadObjectError } from "../../aws/objectStore.ts";
 import { describeError } from "../../os/log.ts";
@@ -71,9 +72,6 @@ function parseAddedFields(
     throw new BadObjectError(`entry ${index}: ${describeError(error)}`);
   }
 }
-
-/** A chunk is closed once it reaches this size. */
-export const targetChunkBytes = 4 * 2 ** 20;
 
 /**
  * Upper limit of a chunk's size: `maxRequestMiB` is at most 10, and the last entry may go beyond

@@ -23,12 +23,6 @@ describe("a backup is due", () => {
 
   it.each<[string, Partial<BackupScheduleFacts>, ReturnType<typeof findBackupDueReason>]>([
     [
-      "at once when the log has a gap",
-      { hasLogGap: true, now: noon, own: { at: noon, generation: 1 } },
-      "gap",
-    ],
-    ["not for a gap on a follower", { hasLogGap: true, now: noon, status: follower }, undefined],
-    [
       "at once after a member has diverged",
       { lossTimes: [noon - 1, noon + 1], now: noon + 1 },
       "diverged",
@@ -103,6 +97,30 @@ describe("a backup is due", () => {
     ["not from a member that is named corrupt", { corrupt: true, newest: undefined }, undefined],
   ])("%s", (_, changes, expected) => {
     expect(findBackupDueReason({ ...leader, ...changes })).toBe(expected);
+  });
+
+  const now = noon + 10 * minute;
+  const behindBy = (ms: number, seconds = 1) => ({ archive: { reachedAt: now - ms, seconds } });
+  const endedAgo = (ms: number) => ({
+    lastAttempt: { startedAt: now - ms - 4 * minute, endedAt: now - ms, inUseBytes: 400 },
+  });
+  it.each<[string, Partial<BackupScheduleFacts>, "gap" | "diverged" | undefined]>([
+    ["when the archive is over a minute overdue", behindBy(61_001), "gap"],
+    ["not while it is less", behindBy(61_000), undefined],
+    ["not while its uploads are rare", behindBy(2 * minute, 60), undefined],
+    ["not for the archive on a follower", { status: follower }, undefined],
+    ["not before the upload has noticed one", { own: { at: now - 1, generation: 1 } }, undefined],
+    ["whatever a clock said that was ahead", { own: { at: now + 1, generation: 1 } }, "gap"],
+    ["not until the log has had the link as long", endedAgo(4 * minute - 1), undefined],
+    ["then, although the database has grown", { ...endedAgo(4 * minute), inUseBytes: 900 }, "gap"],
+    ["sooner for a database that has shrunk", { ...endedAgo(minute), inUseBytes: 100 }, "gap"],
+    ["not sooner than in proportion", { ...endedAgo(minute - 1), inUseBytes: 100 }, undefined],
+    ["not by the schedule in the log's turn", { ...endedAgo(0), everyMinutes: 1 }, undefined],
+    ["for a divergence even then", { ...endedAgo(0), lossTimes: [now] }, "diverged"],
+    ["if the last attempt is in the future", endedAgo(-1), "gap"],
+  ])("%s", (_, changes, expected) => {
+    const behind = { ...leader, ...behindBy(5 * minute), now, inUseBytes: 400 };
+    expect(findBackupDueReason({ ...behind, ...changes })).toBe(expected);
   });
 
   const log = { bytes: 2 ** 30, dbBytes: 2 ** 30 };

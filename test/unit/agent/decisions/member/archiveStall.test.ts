@@ -41,3 +41,32 @@ it.each([
 it("the minute begins when the upload is due", () => {
   expect(listTakeovers("tmmmm", 60)).toEqual([4]);
 });
+
+describe("a leader that is behind", () => {
+  /** The second of the takeover, with a look every second, and uploads every 20 s until then. */
+  function findTakeover(lastUploadSecond: number, clockAheadMs = 0): number | undefined {
+    const tracker = new ArchiveStallTracker();
+    const applied = { generation: 1, term: 1, index: 1 };
+    tracker.chooseEntry(applied, 0);
+    for (let second = 1; second < 1000; second += 1) {
+      tracker.recordLook("missing", applied, second);
+      if (!tracker.shouldTakeOver(1, second)) continue;
+      const storedAt = 1000 * Math.min(second - (second % 20), lastUploadSecond);
+      tracker.recordUpload(storedAt, 1000 * second + clockAheadMs, second);
+      if (tracker.shouldTakeOver(1, second)) return second;
+    }
+    return undefined;
+  }
+
+  it("keeps the lead while its uploads advance", () => {
+    expect(findTakeover(Infinity)).toBeUndefined();
+  });
+
+  it("loses it a minute after its last upload", () => {
+    expect([findTakeover(-500), findTakeover(300)]).toEqual([61, 361]);
+  });
+
+  it("loses it although this member's clock is a day late", () => {
+    expect(findTakeover(-500, -86_400_000)).toBe(122);
+  });
+});
