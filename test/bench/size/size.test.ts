@@ -3,6 +3,7 @@
 import { addBurstCase } from "./cases/burst.ts";
 import { addCalmCases } from "./cases/calm.ts";
 import { addFullCases, addLargeCases } from "./cases/coldData.ts";
+import { addSlowArchiveCases } from "./cases/slowArchive.ts";
 import { addSteadyWritesCase } from "./cases/steadyWrites.ts";
 import { addQuotaCase } from "./cases/quota.ts";
 import { addThroughputCase } from "./cases/throughput.ts";
@@ -19,6 +20,7 @@ import { addBaselineCase, addGapGrowthCase, addLostVolumeCases } from "./cases/l
 process.env["WEATHER"] ??= "calm";
 
 // The order takes one lab for each instance type, and fills it once.
+addSlowArchiveCases();
 addQuotaCase();
 addCalmCases();
 addSteadyWritesCase("dev");

@@ -14,6 +14,8 @@ export interface BulkLoad {
   readonly clients: number;
   readonly putsPerRequest?: number;
   readonly putsPerSecond?: number;
+  /** Whether to stop at the first put that etcd refuses for its quota. */
+  readonly endsAtNoSpace?: boolean;
 }
 
 export interface BulkOutcome {
@@ -50,6 +52,10 @@ async function sendRequest(first: number, client: number): Promise<void> {
     } catch (error) {
       const reason = reasonOf(error);
       failures[reason] = (failures[reason] ?? 0) + 1;
+      if (order.endsAtNoSpace === true && reason.includes("database space exceeded")) {
+        nextPut = puts;
+        return;
+      }
       await sleep(500);
     }
   }

@@ -7,7 +7,7 @@ import type { Cluster } from "../../../e2e/faults/harness/cluster.ts";
 import { on } from "../../../e2e/faults/harness/machine.ts";
 import { repository } from "../../../e2e/lab/support.ts";
 
-async function readJournal(
+export async function readJournal(
   member: LabMember,
   sinceMs: number,
   ...flags: string[]

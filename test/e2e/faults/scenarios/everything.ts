@@ -27,7 +27,11 @@ export function everythingScenarios(): void {
 const behindSeconds = 2 + 3;
 
 /** Asserts that all lost writes are from the last seconds before the disks were destroyed. */
-function assertOnlyTheLast({ note }: Stage, { at }: Made, { onlyOnDestroyed }: Verdict): void {
+export function assertOnlyTheLast(
+  { note }: Stage,
+  { at }: Made,
+  { onlyOnDestroyed }: Verdict,
+): void {
   const oldest = Math.min(at, ...onlyOnDestroyed.map((each) => each.at));
   const seconds = (at - oldest) / 1000;
   note("lost the last, s", seconds.toFixed(2));
