@@ -1,7 +1,6 @@
 /** A burst of writes that the link to S3 cannot carry, and then the loss of all volumes. */
 
 import assert from "node:assert/strict";
-import { splitBackupKey } from "../../../../components/contract/stored/backupKey.ts";
 import { destroyMachinesAndVolumes } from "../../../../lab/cli/fault/actions.ts";
 import type { LabMember } from "../../../../lab/cli/fault/members.ts";
 import type { Cluster } from "../../../e2e/faults/harness/cluster.ts";
@@ -28,8 +27,8 @@ const maxLagSeconds = 60;
 const maxCatchUpSeconds = 180;
 /** The samples, which are seconds apart, cannot tell a shorter lag from none. */
 const currentLagSeconds = 10;
-/** A case that has missed its bound goes on for this long, to say by how much. */
-const giveUpSeconds = 600;
+/** Scaled like any deadline, so that a case that misses its bound can say by how much. */
+const giveUpSeconds = 300;
 
 async function write450Megabytes(cluster: Cluster): Promise<unknown> {
   return writeBulk(cluster, { prefix, puts: 4500, keys: 4500, valueBytes, clients: 3 });
@@ -81,13 +80,23 @@ async function readAgentLines(members: readonly LabMember[], sinceMs: number): P
   return journals.flatMap((text) => text.split("\n")).sort();
 }
 
-/** When the last backup ended whose snapshot was older than a time; that time without one. */
-function findEndOfRunningBackup(lines: readonly string[], atMs: number): number {
-  const ends = lines.flatMap((line) => {
-    const backup = splitBackupKey(/ backup (backups\/\S+)/.exec(line)?.[1] ?? "");
-    return backup !== undefined && backup.takenAt <= atMs ? [1000 * Number.parseFloat(line)] : [];
-  });
-  return Math.max(atMs, ...ends);
+/**
+ * When the last backup ended whose snapshot was older than a time; that time without one. For a
+ * backup that is still being read back, the end of its upload counts.
+ */
+async function findEndOfRunningBackup(
+  cluster: Cluster,
+  lines: readonly string[],
+  atMs: number,
+): Promise<number> {
+  const bucket = cluster.bucketView();
+  const ends = (await bucket.backups())
+    .filter(({ at }) => at <= atMs)
+    .map(async ({ key }) => {
+      const line = lines.find((each) => each.endsWith(` backup ${key}`));
+      return line === undefined ? bucket.writtenAt(key) : 1000 * Number.parseFloat(line);
+    });
+  return Math.max(atMs, ...(await Promise.all(ends)));
 }
 
 async function fallBehindAndLoseAll(
@@ -102,7 +111,7 @@ async function fallBehindAndLoseAll(
   };
   const [members, startedAt] = [await cluster.members(), Date.now()];
   const term = await readLeaderStatus(cluster, "RaftTerm");
-  for (const member of members) await limitS3Rate(member, s3BytesPerSecond);
+  for (const member of members) stage.context.after(await limitS3Rate(member, s3BytesPerSecond));
   const [samples, sampled]: [LagSample[], AbortController] = [[], new AbortController()];
   const sampling = sampleArchiveLag(cluster, samples, sampled.signal);
   let compactedAt: number, statusErrorSeconds: number;
@@ -123,7 +132,7 @@ async function fallBehindAndLoseAll(
   const currentAt = samples[lastBehind + 1]?.at ?? Infinity;
   const lines = await readAgentLines(members, startedAt);
   const moves = lines.flatMap((line) => /moved leadership .*/.exec(line) ?? []);
-  const backupEnd = findEndOfRunningBackup(lines, compactedAt);
+  const backupEnd = await findEndOfRunningBackup(cluster, lines, compactedAt);
   const figures = {
     "longest lag, s": Math.round(Math.max(...samples.map(getLagSeconds))),
     "status is ahead by, s": statusErrorSeconds,

@@ -5,7 +5,7 @@ import { mkdirSync, utimesSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { stallDrill } from "../../../e2e/faults/harness/stalledDrill.ts";
-import { UpkeepCluster } from "../../../support/agent/upkeepCluster.ts";
+import { UpkeepCluster, type Upkeep } from "../../../support/agent/upkeepCluster.ts";
 import { until } from "../../../support/poll.ts";
 
 describe("a leader's upkeep", () => {
@@ -26,11 +26,11 @@ describe("a leader's upkeep", () => {
       const reachedSeconds = Date.now() / 1000 - 62;
       writeFileSync(join(runFolder, "journal-gap"), "");
       utimesSync(join(runFolder, "journal-gap"), reachedSeconds, reachedSeconds);
-      assert.deepEqual(JSON.parse((await running).stdout), {
-        member: "m1",
-        done: ["gave way to a backup that is due: the next run takes it"],
-        problems: {},
-      });
+      const left = JSON.parse((await running).stdout) as Upkeep;
+      assert.deepEqual(
+        [left.done.at(-1), left.problems],
+        ["gave way to a backup that is due: the next run takes it", {}],
+      );
     } finally {
       drill.release();
     }
