@@ -62,9 +62,12 @@ test("a backup of a file that is mostly free pages is as small as its data", asy
     assert.ok(Number((await client.maintenance.status()).dbSizeInUse) < 1e6);
   });
 
-  assert.deepEqual((await cluster.upkeep("m1")).problems, {});
+  await cluster.agent("m1", "backup", "--reason", "asked");
   const [key = ""] = cluster.cloud.backups();
   assert.ok((cluster.cloud.objects.get(key)?.length ?? Infinity) < 1e6);
+  // Without a running agent to preload it, a large file is not hashed.
+  await client.maintenance.defragment();
+  assert.deepEqual((await cluster.upkeep("m1")).problems, {});
   assert.partialDeepStrictEqual(drillResultSchema.parse(cluster.remembered("m1").drilled), {
     proven: key,
     against: "live",
