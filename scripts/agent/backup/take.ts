@@ -18,7 +18,7 @@ import {
   computeSnapshotTimeoutSeconds,
   DefragStartedError,
   runUnlessDefragmenting,
-  saveSnapshot,
+  saveDatedSnapshot,
 } from "../adapters/etcd/snapshot.ts";
 import { loadApprovedState, type Machine } from "../adapters/machine/desiredState.ts";
 import { getQuotaBytes } from "../adapters/machine/etcdEnvironment.ts";
@@ -94,10 +94,9 @@ async function snapshotAndUpload(machine: Machine, reason: string): Promise<Back
     });
     return withWorkFolder("backup", async (folder) => {
       const file = join(folder, "snapshot.db");
-      await saveBackupSnapshot(etcd, config.address, file);
+      const takenAt = await saveBackupSnapshot(etcd, config.address, file);
       const received = await verifySnapshotHash(file);
       const facts = await readDatabase(file);
-      const takenAt = Date.now();
       // The hashes come before the checks, which take minutes, to beat the next compactions.
       const votes = await collectSnapshotVotes(etcd, facts.revision ?? 1n).catch(
         (error: unknown) => {
@@ -140,25 +139,28 @@ async function snapshotAndUpload(machine: Machine, reason: string): Promise<Back
   });
 }
 
-/** Gives way to a defragmentation, which would wait for the snapshot and so prolong NOSPACE. */
+/**
+ * Returns the time of the snapshot's content. Gives way to a defragmentation, which would wait for
+ * the snapshot and so prolong NOSPACE.
+ */
 async function saveBackupSnapshot(
   etcd: EtcdEndpoint,
   address: string,
   file: string,
-): Promise<void> {
-  const save = async (): Promise<void> => {
+): Promise<number> {
+  const save = async (): Promise<number> => {
     await ensureHashableRevision(etcd);
-    await withFailpoints("backup:snapshot", () =>
-      runUnlessDefragmenting((signal) => saveSnapshot(address, file, signal)),
+    return withFailpoints("backup:snapshot", () =>
+      runUnlessDefragmenting((signal) => saveDatedSnapshot(address, file, signal)),
     );
   };
   try {
-    await save();
+    return await save();
   } catch (error) {
     if (!(error instanceof DefragStartedError)) throw error;
     logLine("a defragmentation has interrupted the snapshot; taking it again");
     await waitForDefragmentation(address);
-    await save();
+    return save();
   }
 }
 

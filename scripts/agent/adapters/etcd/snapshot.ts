@@ -1,6 +1,6 @@
 /** Takes a snapshot of the running etcd, and restores one into a data directory. */
 
-import { mkdir, open, readdir } from "node:fs/promises";
+import { mkdir, open, readdir, rm, stat } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 
@@ -27,11 +27,7 @@ export async function computeSnapshotTimeoutSeconds(): Promise<number> {
 }
 
 /** Saves a snapshot of this machine's etcd. */
-export async function saveSnapshot(
-  address: string,
-  file: string,
-  signal?: AbortSignal,
-): Promise<void> {
+async function saveSnapshot(address: string, file: string, signal?: AbortSignal): Promise<void> {
   const { program, options } = buildEtcdctlCommand(address);
   await mkdir(dirname(file), { recursive: true });
   await runAtLowPriority(
@@ -40,6 +36,38 @@ export async function saveSnapshot(
     await computeSnapshotTimeoutSeconds(),
     signal,
   );
+}
+
+const firstBytesPollMs = 20;
+
+/**
+ * Saves a snapshot, and returns when its first bytes were seen. etcd fixes the content just before
+ * it sends those, whereas the rest can take minutes.
+ */
+export async function saveDatedSnapshot(
+  address: string,
+  file: string,
+  signal: AbortSignal,
+): Promise<number> {
+  const partial = `${file}.part`;
+  // An aborted etcdctl leaves its file behind.
+  await rm(partial, { force: true });
+  let beganAt: number | undefined;
+  const poll = setInterval(() => {
+    // The file may not exist yet, and etcdctl reports a failed write itself.
+    stat(partial).then(
+      ({ size }) => {
+        if (size > 0) beganAt ??= Date.now();
+      },
+      () => undefined,
+    );
+  }, firstBytesPollMs);
+  try {
+    await saveSnapshot(address, file, signal);
+  } finally {
+    clearInterval(poll);
+  }
+  return beganAt ?? Date.now();
 }
 
 const defragPollMs = 250;
