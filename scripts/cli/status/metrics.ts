@@ -26,6 +26,7 @@ const statisticsByMetric = {
   quota: "Minimum",
   memberCount: "Maximum",
   connectionsAtLimit: "Maximum",
+  waiting: "Maximum",
 } as const;
 
 type MetricName = keyof typeof statisticsByMetric;
@@ -57,10 +58,11 @@ function buildRowFromMetrics(member: StackMember, all: MemberMetrics): MemberSta
     const point = all.get(name) ?? "it has no recent value";
     return typeof point === "string" ? `the metric ${name} is not known: ${point}` : [];
   });
-  // A member sends this metric only while it is at its limit, so an old point is outdated.
+  // A member sends some metrics only while they apply, so an old point is outdated.
   const getTime = (name: MetricName): number => Number(getPoint(name).Timestamp);
+  const isCurrent = (name: MetricName): boolean => getTime(name) >= getTime("healthy") - 60_000;
   const isUnhealthy = read("healthy") === 0;
-  const isAtLimit = isUnhealthy && getTime("connectionsAtLimit") >= getTime("healthy") - 60_000;
+  const isAtLimit = isUnhealthy && isCurrent("connectionsAtLimit");
   const count = read("connectionsAtLimit") ?? 0;
   const limitProblem = all.get("connectionsAtLimit");
   const isWithoutQuorum = isUnhealthy && !isAtLimit;
@@ -78,6 +80,11 @@ function buildRowFromMetrics(member: StackMember, all: MemberMetrics): MemberSta
     health: problems.join("; ") || (missing ?? "healthy"),
     isHealthUnknown: problems.length === 0 && missing !== undefined,
     isWithoutQuorum,
+    ...(isCurrent("waiting") && {
+      hasNoSuccessor: true,
+      notice:
+        "it could not be replaced: `etcd-cluster events` names what is missing, and the remedy",
+    }),
     ...(isAtLimit && { notice: `etcd is at its connection limit, with ${count} connections` }),
     ...(isAtLimit && problems.length === 0 && flagConnectionLimit({ count, topAddresses: [] })),
     ...(isUnhealthy &&
@@ -98,6 +105,8 @@ async function readMemberMetrics(cluster: string, member: string): Promise<Membe
       Dimensions: [
         { Name: "Cluster", Value: cluster },
         { Name: "Member", Value: member },
+        // Only this wait leaves no other trace in a member's health.
+        ...(MetricName === "waiting" ? [{ Name: "Wait", Value: "successor" }] : []),
       ],
       StartTime: new Date(now - maxMetricAgeMs),
       EndTime: new Date(now + 60_000),

@@ -47,9 +47,10 @@ function report(reports: Record<string, [number, Record<string, number>][]>): vo
       Statistics: [string];
       StartTime: number;
     };
+    const name = [MetricName, ...Dimensions.slice(2).map(({ Value }) => Value)].join(" ");
     const Datapoints = (reports[Dimensions[1]?.Value ?? ""] ?? [])
-      .filter(([age, values]) => now - age >= StartTime && MetricName in values)
-      .map(([age, values]) => ({ Timestamp: now - age, [Statistics[0]]: values[MetricName] }));
+      .filter(([age, values]) => now - age >= StartTime && name in values)
+      .map(([age, values]) => ({ Timestamp: now - age, [Statistics[0]]: values[name] }));
     return [200, JSON.stringify({ Datapoints })];
   });
 }
@@ -191,6 +192,24 @@ test("status goes by each member's last report, and trusts no old one", async ()
   );
   group("<DesiredCapacity>0</DesiredCapacity>");
   assert.equal(await judge({ m1, m2: m1 }), "3 down fenced fenced");
+});
+
+test("status names a member that could not be replaced, until it no longer reports that", async () => {
+  const stranded = { ...well, "waiting successor": 1 };
+  const note = /m2.*could not be replaced: `etcd-cluster [^`]*events[^`]*` names what is missing/;
+  const readStatus = async (m2: [number, Record<string, number>][]) => {
+    report({ m1: [[20, leading]], m2 });
+    return (await typed(`${dev} status`)).text.replace(/\s+/g, " ");
+  };
+  assert.match(await readStatus([[20, stranded]]), note);
+  assert.doesNotMatch(
+    await readStatus([
+      [140, stranded],
+      [20, well],
+    ]),
+    /replaced/,
+  );
+  assert.doesNotMatch(await readStatus([[20, { ...well, waiting: 1 }]]), /replaced/);
 });
 
 test("fence needs neither an admin's login nor the metrics", async () => {
