@@ -120,10 +120,10 @@ export class LogArchiver {
         bucket: this.#machine.bucket,
         roster: roster.map(({ name }) => name),
         reached: (at) => writeTimestampFile(paths.journal, at),
-        gap: (since) =>
+        gap: (since, isLost) =>
           since === undefined
             ? rm(paths.archiveGap, { force: true })
-            : writeTimestampFile(paths.archiveGap, since),
+            : writeTimestampFile(paths.archiveGap, since, isLost === true ? "lost\n" : ""),
       });
     };
     await withLock(write, etcdCallTimeoutMs / 1000, paths.uploadLock, "shared");
@@ -139,9 +139,9 @@ export class LogArchiver {
 }
 
 /** Stores a time, in milliseconds since 1970, as a file's modification time. */
-async function writeTimestampFile(file: string, at: number): Promise<void> {
+async function writeTimestampFile(file: string, at: number, text: string = ""): Promise<void> {
   // Renamed into place, so that a reader never sees the time of the write.
-  await writeFile(`${file}.new`, "");
+  await writeFile(`${file}.new`, text);
   await utimes(`${file}.new`, at / 1000, at / 1000);
   await rename(`${file}.new`, file);
 }

@@ -48,9 +48,9 @@ export interface ArchiveUploadOptions extends ArchiveOwner {
   /**
    * Called while a restore would not reach the present, because the upload is behind or the log has
    * a gap, with the time that it would reach. Called with undefined once it would. `reached` is not
-   * called in between.
+   * called in between. `isLost` means that only a backup can close the gap.
    */
-  readonly gap?: (since: number | undefined) => Promise<void>;
+  readonly gap?: (since: number | undefined, isLost?: boolean) => Promise<void>;
   /** Aborts the upload of the log archive. */
   readonly signal?: AbortSignal;
 }
@@ -180,7 +180,7 @@ async function uploadNewEntries(task: LeaderUploadState): Promise<UploadEnd> {
           missing = read.first - 1n;
         }
         if (missing !== undefined || !isComplete) {
-          await task.gap?.(restorableAt);
+          await task.gap?.(restorableAt, missing !== undefined);
           hasGap = true;
         }
         const piece = isComplete ? addHashAndCommitTime(read, knownAt) : stampLateChunk(task, read);

@@ -88,6 +88,7 @@ export async function observeForUpkeep(
     // `status` reports a failure of this check.
     own.healthy ? findConnectionsAtLimit(config.address).catch(() => undefined) : undefined,
   ]);
+  const gapFile = await stat(paths.archiveGap).catch(() => undefined);
   return {
     machine,
     config,
@@ -109,7 +110,8 @@ export async function observeForUpkeep(
     areClientsBlocked: areClientsBlocked(),
     connectionsAtLimit: atLimit?.count,
     archivedAt: (await stat(paths.journal).catch(() => undefined))?.mtimeMs,
-    archiveGapSince: (await stat(paths.archiveGap).catch(() => undefined))?.mtimeMs,
+    archiveGapSince: gapFile?.mtimeMs,
+    hasLogGap: gapFile !== undefined && gapFile.size > 0,
     now: Date.now(),
   };
 }

@@ -228,7 +228,7 @@ export const paths = {
   journal: `${agentRootFolder}/run/etcd-cluster/journal`,
   /**
    * Exists while the log archive is behind, or has a gap. A restore would reach the file's
-   * modification time.
+   * modification time. It is empty unless only a backup can close the gap.
    */
   archiveGap: `${agentRootFolder}/run/etcd-cluster/journal-gap`,
   /** Results of the last upkeep, for `status` and for the next run. */

@@ -60,6 +60,8 @@ export interface BackupScheduleFacts {
   readonly log?: { readonly bytes: number; readonly dbBytes: number } | undefined;
   /** The time that a restore would reach, and `backup.journalSeconds`; absent without an archive. */
   readonly archive?: { readonly reachedAt: number; readonly seconds: number } | undefined;
+  /** The archive lacks entries that etcd has deleted, so no later upload helps a restore. */
+  readonly hasLogGap?: boolean | undefined;
   readonly lastAttempt?: BackupAttempt | undefined;
   /** The bytes in use in the database. */
   readonly inUseBytes?: number | undefined;
@@ -97,19 +99,28 @@ function isLogLongEnoughForBackup({ log, own, now }: BackupScheduleFacts): boole
 /** An archive that is overdue by more than this is behind, as for the alarm journal-old. */
 const maxArchiveLagMs = 60_000;
 
-/** This machine's own backup counts at once, although the upload takes seconds to notice it. */
+/** An archive that stays stuck gets as many backups as a cluster without one has by default. */
+const maxStuckBackupPauseMs = 15 * 60_000;
+
+/**
+ * This machine's own backup counts at once, although the upload takes seconds to notice it. While
+ * the upload does not go on from such backups, the pause between them doubles.
+ */
 function isArchiveBehind({ archive, own, now }: BackupScheduleFacts): boolean {
   if (archive === undefined) return false;
-  const reachedAt = Math.max(archive.reachedAt, own !== undefined && own.at <= now ? own.at : 0);
-  return now - reachedAt > maxArchiveLagMs + 1000 * archive.seconds;
+  const ownAt = own !== undefined && own.at <= now ? own.at : 0;
+  const isOverdue =
+    now - Math.max(archive.reachedAt, ownAt) > maxArchiveLagMs + 1000 * archive.seconds;
+  return isOverdue && now - ownAt >= Math.min(ownAt - archive.reachedAt, maxStuckBackupPauseMs);
 }
 
 /**
  * Whether the log still has the link to S3 to itself after a backup. It gets as long as that backup
  * took, and less in proportion if the next one is smaller.
  */
-function isTurnOfLog({ lastAttempt, inUseBytes = Infinity, now }: BackupScheduleFacts): boolean {
-  if (lastAttempt === undefined || now < lastAttempt.endedAt) return false;
+function isTurnOfLog(facts: BackupScheduleFacts): boolean {
+  const { hasLogGap, lastAttempt, inUseBytes = Infinity, now } = facts;
+  if (hasLogGap === true || lastAttempt === undefined || now < lastAttempt.endedAt) return false;
   const { startedAt, endedAt } = lastAttempt;
   return now - endedAt < (endedAt - startedAt) * Math.min(1, inUseBytes / lastAttempt.inUseBytes);
 }

@@ -55,6 +55,7 @@ export interface UpkeepFacts {
    * restore would reach, in milliseconds since 1970.
    */
   readonly archiveGapSince: number | undefined;
+  readonly hasLogGap?: BackupScheduleFacts["hasLogGap"];
   readonly now: number;
 }
 
@@ -72,6 +73,8 @@ export interface UpkeepHistory {
   readonly keepDays?: number | undefined;
   readonly thinned?: BackupThinningInputs | undefined;
   readonly copiedProof?: string | undefined;
+  /** When the newest backup was taken that is known to have reached the copies. */
+  readonly copy?: { readonly copiedAt?: number | undefined } | undefined;
   readonly journalMarkedUpTo?: string | undefined;
   readonly sourcesMarkedUpTo?: string | undefined;
   readonly dataLoss?: { readonly times: readonly number[] } | undefined;
@@ -102,9 +105,8 @@ export function findArchivedTime(
   { archiveGapSince, archivedAt = 0, now }: UpkeepFacts,
   since: number,
 ): number {
-  return (
-    archiveGapSince ?? (archivedAt > now + maxClockSkewMs ? since : Math.max(archivedAt, since))
-  );
+  const reachedAt = archiveGapSince ?? Math.max(archivedAt, since);
+  return reachedAt > now + maxClockSkewMs ? since : reachedAt;
 }
 
 /** Why this member should take a backup now; undefined if it should not. */
@@ -129,6 +131,7 @@ export function planBackup(
     generation: confirmedGeneration(facts),
     log: archivesLog ? log : undefined,
     archive: archivesLog ? { reachedAt: findArchivedTime(facts, since), seconds } : undefined,
+    hasLogGap: facts.hasLogGap,
     lastAttempt,
     inUseBytes: status?.dbInUseBytes,
     lossTimes: history.dataLoss?.times,
@@ -204,13 +207,17 @@ export function shouldRunDrill(facts: UpkeepFacts, history: UpkeepHistory): bool
   const isRegular = runsRegularDrills(facts, history);
   // A leader's backups and archived log expire only after a drill of its own.
   const leadsLong = now - since >= leaderDrillIntervalHours * 3_600_000;
+  // S3 does not retry a failed object, so expiry waits for the proof of a backup that has arrived.
+  const needsNewProof =
+    (history.copy?.copiedAt ?? 0) > (findUncopiedProof(facts, history)?.takenAt ?? Infinity);
+  const usualHours = isRegular ? config.backup.drillEveryHours : leaderDrillIntervalHours;
   return isDrillDue({
     isOurs: own.status?.isLearner === false && (isRegular || leadsLong),
     newest,
     last,
     now,
     generation: confirmedGeneration(facts),
-    everyHours: isRegular ? config.backup.drillEveryHours : leaderDrillIntervalHours,
+    everyHours: needsNewProof ? Math.min(1, usualHours) : usualHours,
   });
 }
 

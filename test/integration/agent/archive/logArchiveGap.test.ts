@@ -38,6 +38,7 @@ it("the log does not count as current until a backup covers the gap", async (t) 
   const logFolder = join(m1.data, "member", "wal");
   let reachedAt = 0;
   let gapSince: number | undefined;
+  let isGapLost: boolean | undefined;
   const upload = async (): Promise<void> =>
     uploadLogArchive({
       member: "m1",
@@ -50,7 +51,7 @@ it("the log does not count as current until a backup covers the gap", async (t) 
       say: () => undefined,
       signal: ending.signal,
       reached: (at) => Promise.resolve(void (reachedAt = at)),
-      gap: (since) => Promise.resolve(void (gapSince = since)),
+      gap: (...gap) => Promise.resolve(void ([gapSince, isGapLost] = gap)),
     });
   const seconds = () =>
     s3.puts.flatMap((key) => parseArchiveKey(key) ?? []).filter(({ isRecent }) => isRecent);
@@ -88,6 +89,7 @@ it("the log does not count as current until a backup covers the gap", async (t) 
   await writeAndWait();
   await writeAndWait();
   assert.deepEqual({ reachedAt, committedAt: gapSince }, before);
+  assert.equal(isGapLost, true);
 
   const { takenAt } = await putBackup(etcd, m1, 1, s3);
   await until("the log is current again", () => reachedAt > takenAt, 120, 50);

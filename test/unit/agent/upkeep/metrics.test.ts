@@ -174,6 +174,8 @@ test("the journal is as old as its gap, even for a new leader that uploads", () 
   };
   expect(age(undefined)).toBe(1);
   expect(age(now - 3_600_000)).toBe(3600);
+  // The clock was set back, so only the time since the election is known.
+  expect(age(now + 3_600_000)).toBe((now - earlier.since) / 1000);
 });
 
 test("the backup ages on a leader that has never reached the bucket, but not on a follower", () => {

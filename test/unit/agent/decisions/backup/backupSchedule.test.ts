@@ -117,10 +117,24 @@ describe("a backup is due", () => {
     ["not sooner than in proportion", { ...endedAgo(minute - 1), inUseBytes: 100 }, undefined],
     ["not by the schedule in the log's turn", { ...endedAgo(0), everyMinutes: 1 }, undefined],
     ["for a divergence even then", { ...endedAgo(0), lossTimes: [now] }, "diverged"],
+    ["for a gap that no upload can close even then", { ...endedAgo(0), hasLogGap: true }, "gap"],
     ["if the last attempt is in the future", endedAgo(-1), "gap"],
   ])("%s", (_, changes, expected) => {
     const behind = { ...leader, ...behindBy(5 * minute), now, inUseBytes: 400 };
     expect(findBackupDueReason({ ...behind, ...changes })).toBe(expected);
+  });
+
+  it("less and less often for an archive that stays stuck, down to every 15 minutes", () => {
+    const stuck = { ...leader, archive: { reachedAt: noon, seconds: 1 } };
+    const minutes: number[] = [];
+    let own: BackupScheduleFacts["own"];
+    for (let passed = 1; passed <= 60; passed += 1) {
+      const at = noon + passed * minute;
+      if (findBackupDueReason({ ...stuck, own, now: at }) !== "gap") continue;
+      own = { at, generation: 1 };
+      minutes.push(passed);
+    }
+    expect(minutes).toEqual([2, 4, 8, 16, 31, 46]);
   });
 
   const log = { bytes: 2 ** 30, dbBytes: 2 ** 30 };
