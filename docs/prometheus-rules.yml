@@ -90,8 +90,8 @@ groups:
           severity: warning
           cluster: "etcd"
         annotations:
-          summary: "A member's agent has been waiting, refusing or failing for 15 minutes."
-          description: "`etcd-cluster status` shows which member, and why. Look the name of a wait up in docs/membership.md#waits-and-what-ends-them, and a refusal in docs/membership.md#what-a-refusal-needs. `failing` is an error that the agent keeps retrying: `etcd-cluster logs <name>` shows it."
+          summary: "A member's agent has been waiting, refusing or failing for 15 minutes, or knows that its machine could not be replaced."
+          description: "`etcd-cluster status` shows which member, and why. Look the name of a wait up in docs/membership.md#waits-and-what-ends-them, and a refusal in docs/membership.md#what-a-refusal-needs. `failing` is an error that the agent keeps retrying: `etcd-cluster logs <name>` shows it. If a member `could not be replaced`, it still serves, but would not come back after a failure: follow docs/runbooks/deleted.md#a-member-could-not-be-replaced."
           runbook: "docs/operations.md#waiting"
       - alert: EtcdFactsMissing
         expr: "max(etcdcluster_unknown_maximum{cluster=\"etcd\",member=\"\"}) > 0"
@@ -211,7 +211,7 @@ groups:
           cluster: "etcd"
         annotations:
           summary: "Writes no longer reach the bucket. If all volumes were lost now, every write since the newest backup could be lost."
-          description: "`etcd-cluster status` names the leader, and `etcd-cluster logs <leader>` says why: usually access to the bucket, the role or the key. etcd is not affected, and the leader uploads what is missing as soon as it can. After a gap in the log the leader takes a backup, and the alarm stays raised until that backup exists. If the leader cannot keep up, check its network, and find the client that writes most with `etcd-cluster usage`."
+          description: "`etcd-cluster status` names the leader, and `etcd-cluster logs <leader>` says why: usually access to the bucket, the role or the key. etcd is not affected, and the leader uploads what is missing as soon as it can. If the log is a minute behind or has a gap, the leader takes a backup, and goes on from there. If the leader cannot keep up, check its network, and find the client that writes most with `etcd-cluster usage`."
           runbook: "docs/operations.md#journal-old"
       - alert: EtcdBackupOld
         expr: "max(etcdcluster_backup_age_maximum{cluster=\"etcd\",member=\"\"}) > 15300"
@@ -230,8 +230,8 @@ groups:
           severity: warning
           cluster: "etcd"
         annotations:
-          summary: "A backup has not reached a copy in another region or account. If the cluster's own region or account were lost now, recent writes could be lost with it."
-          description: "`etcd-cluster status` shows the age of the copy's newest backup. Check that the bucket still has its replication rules, and that the role `<cluster>-backup-copy-<region>` may use all buckets and keys; `pulumi up --refresh` restores what was changed by hand. S3 does not retry a failed object, and does not copy older ones to a new copy, so run `etcd-cluster backup create` next. An object that S3 failed to copy does not expire either, so finish with docs/runbooks/diagnose.md#copy-the-objects-whose-replication-failed."
+          summary: "A backup has not reached a copy in another region or account. If the cluster's own region or account were lost now, recent writes could be lost with it. So that the copy keeps what it has, the members let no further backups or log expire, and the cluster's bucket grows."
+          description: "`etcd-cluster status` shows the age of the copy's newest backup. Check that the bucket still has its replication rules, and that the role `<cluster>-backup-copy-<region>` may use all buckets and keys; `pulumi up --refresh` restores what was changed by hand. S3 does not retry a failed object, and does not copy older ones to a new copy, so run `etcd-cluster backup create` next; expiry resumes with each member's next restore drill. If you give the copy up, remove its setting instead. An object that S3 failed to copy does not expire either, so finish with docs/runbooks/diagnose.md#copy-the-objects-whose-replication-failed."
           runbook: "docs/operations.md#copy-behind"
       - alert: EtcdDrillFailed
         expr: "min(etcdcluster_drill_ok_minimum{cluster=\"etcd\",member=\"\"}) < 1"
