@@ -2,6 +2,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 
+import { withRetries } from "../../../components/contract/util/retry.ts";
 import { readAgentTls } from "../adapters/etcd/client.ts";
 import { requestPreload } from "../adapters/etcd/preloadRequests.ts";
 import {
@@ -135,7 +136,11 @@ class UpkeepRun {
   }
 
   async runDueTasks(): Promise<UpkeepResult> {
-    const view = await this.#look(runLookTimeoutMs);
+    // Giving up would delay what is due by a minute, and a busy machine is when it matters.
+    const view = await withRetries(
+      { pausesMs: [1000, 1000], isPending: ({ lookProblem }) => lookProblem !== undefined },
+      () => this.#look(runLookTimeoutMs),
+    );
     if (view.lookProblem !== undefined) this.#problems["look"] = view.lookProblem;
     await this.#part("metrics", () => this.#publish(view));
     const ended = new AbortController();

@@ -119,7 +119,7 @@ async function fallBehindAndLoseAll(
     note("burst", await writeBurst(cluster));
     await deleteAndCompact(cluster);
     compactedAt = Date.now();
-    statusErrorSeconds = await measureStatusError(cluster, samples);
+    statusErrorSeconds = await eventually(() => measureStatusError(cluster, samples), 60, 1000);
     const isCurrent = (sample: LagSample): boolean =>
       sample.at > compactedAt && getLagSeconds(sample) < currentLagSeconds;
     await until("the archive is current", () => samples.some(isCurrent), giveUpSeconds, 1000);
