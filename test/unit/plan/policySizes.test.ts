@@ -37,8 +37,14 @@ function buildLongestScope(region: string) {
   const copies = [names.bucketCopy(accountId, region), "b".repeat(63)];
   const networkKinds = ["vpc", "sg", "sg", ...Array<string>(6).fill("subnet")];
   return {
-    ...{ partition, region, accountId, cluster, keyArn },
-    ...{ member: "m7", zone: `${region}a`, volumeSizeGiB: 65_536 },
+    partition,
+    region,
+    accountId,
+    cluster,
+    keyArn,
+    member: "m7",
+    zone: `${region}a`,
+    volumeSizeGiB: 65_536,
     bucketArn: `arn:${partition}:s3:::${names.bucket(accountId)}`,
     topicArn: `arn:${partition}:sns:${region}:${accountId}:${"t".repeat(256)}`,
     destinations: copies.map((name) => ({
