@@ -44,6 +44,13 @@ const changesByLastRelease: Readonly<Record<string, readonly Intended[]>> = {
     {
       op: "update",
       type: "aws:cloudwatch/metricAlarm:MetricAlarm",
+      names: /-journal-old$/,
+      only: ["alarmDescription"],
+      reason: "its text says that a backup follows when the log is behind",
+    },
+    {
+      op: "update",
+      type: "aws:cloudwatch/metricAlarm:MetricAlarm",
       names: /-copy-behind$/,
       only: ["alarmDescription"],
       reason: "its text says that expiry waits for the copy",
