@@ -164,6 +164,7 @@ export function simulateYear(load: Load, scenario: Scenario) {
       own,
       alarms: [],
       newest,
+      archivedAt: toClock(time),
       now: toClock(time),
     }) as unknown as plan.UpkeepFacts;
 
