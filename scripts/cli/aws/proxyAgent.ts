@@ -1,5 +1,6 @@
 /** Sends AWS calls through the shell's proxy, which the SDK does not do by itself. */
 
+import { once } from "node:events";
 import { Agent as HttpAgent, type ClientRequest } from "node:http";
 import { Agent as HttpsAgent } from "node:https";
 import type { Socket } from "node:net";
@@ -33,8 +34,12 @@ async function openProxyTunnel(
       checkServerIdentity: (_, certificate) => checkServerIdentity(options.host ?? "", certificate),
     });
     if (status !== 200) throw new Error(`status ${status}`);
+    // Since 24.24, Node drops a new socket on which bytes are waiting, even the server's handshake.
+    await once(socket, "secureConnect");
     return socket;
   } catch (error) {
+    // Once the tunnel is open, an error is the endpoint's, such as one about its certificate.
+    if (status === 200 && !timeout.signal.aborted) throw error;
     const reason = timeout.signal.aborted ? "no answer in time" : errorMessage(error);
     const message = `the proxy ${proxy.host} does not connect to ${options.host ?? ""} (${reason}): check https_proxy, or add that host to no_proxy`;
     // The SDK retries an error of this name. A status of 4xx is a refusal, which would be repeated.
