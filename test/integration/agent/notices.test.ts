@@ -14,6 +14,7 @@ import { UpkeepCluster } from "../../support/agent/upkeepCluster.ts";
 import { scaleDeadline } from "../../support/deadline.ts";
 import { allocateAddress } from "../../support/etcd/addresses.ts";
 import { eventually } from "../../support/poll.ts";
+import "../../support/inheritedEnvironment.ts";
 
 const cluster = new UpkeepCluster(3, 2 ** 28);
 

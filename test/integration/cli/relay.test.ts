@@ -17,6 +17,7 @@ import { scaleDeadline } from "../../support/deadline.ts";
 import { allocateAddress } from "../../support/etcd/addresses.ts";
 import { Ends, neverAborted, type Side } from "../../support/etcd/moveEnds.ts";
 import { description } from "../../support/operatorStack.ts";
+import "../../support/inheritedEnvironment.ts";
 
 const ends = new Ends();
 const [down, up] = [allocateAddress(), allocateAddress()];

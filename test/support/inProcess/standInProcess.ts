@@ -9,6 +9,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Readable, Writable } from "node:stream";
 import { scaleDeadline } from "../deadline.ts";
+import "../inheritedEnvironment.ts";
 
 /** A bundle that takes these two in place of Node's own, and ends by `process.exit`. */
 export type Program = (process: NodeJS.Process, require: (name: string) => unknown) => void;

@@ -7,6 +7,7 @@ import { activateTargetCluster } from "../../../../scripts/cli/stack/target.ts";
 import { queryGroupInstance } from "../../../../scripts/cli/status/members.ts";
 import { member } from "../outcomes.ts";
 import { production, staging, startShell } from "../twoAccounts.ts";
+import "../../../support/inheritedEnvironment.ts";
 
 const shell = await startShell();
 after(() => {

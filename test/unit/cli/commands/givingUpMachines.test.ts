@@ -14,6 +14,7 @@ import { capture } from "../capture.ts";
 import { confirmByFlag } from "../confirmation.ts";
 import { member } from "../outcomes.ts";
 import { startShell } from "../twoAccounts.ts";
+import "../../../support/inheritedEnvironment.ts";
 
 const shell = await startShell();
 after(() => {
