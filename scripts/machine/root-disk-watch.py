@@ -1,7 +1,7 @@
 """Resets the machine if its root disk hangs while the disks of a quorum of the other members answer. etcd-root-disk.service runs it.
 
-A heartbeat is a moment at which both of a member's disks and its etcd have answered. This program counts them, and tells the count to
-whoever connects to its port. Nothing from outside can raise the count. A member that does not serve one has no heartbeats.
+This program increments a heartbeat counter after each successful read from both disks and the local etcd, and serves it on a TCP port.
+No request changes the counter. A peer that does not serve its counter never counts towards a reset.
 
 The main thread and the listener must never touch a disk: memory is locked, all imports are here, and only other threads read files or log.
 """
