@@ -26,7 +26,7 @@ import {
 } from "../../../scripts/agent/commands/statusServer.ts";
 import { BootedAgent } from "../../support/agent/bootedAgent.ts";
 import { UpkeepCluster } from "../../support/agent/upkeepCluster.ts";
-import { waitFor } from "../../support/poll.ts";
+import { poll, waitFor } from "../../support/poll.ts";
 import { encodeRemoteCommand, repeatArgv } from "../../../components/contract/api/agentWire.ts";
 
 const script = readFileSync(join(import.meta.dirname, "../../../scripts/machine/launcher.sh"));
@@ -104,9 +104,12 @@ test("the real agent installs the launcher, and answers as its command does", as
   });
   const env = { ETCD_AGENT_ROOT: agent.at("") };
   const ask = async () => (await execa(agent.at(agentBinaryPath), ["status"], { env })).stdout;
-  for (const [pid, whileFrozen] of [
-    [agent.process.pid ?? NaN, /^\{"ageMs":\d+000,.*"role":"leader"/],
-    [cluster.pidOf("m1"), /"health":"etcd does not answer/],
+  // On a busy host, the agent waits longer for etcd than the launcher waits for the agent.
+  const askForNewFacts = () =>
+    poll(async () => [await ask()].find((answer) => !answer.startsWith('{"ageMs"')), 30);
+  for (const [pid, askWhileFrozen, whileFrozen] of [
+    [agent.process.pid ?? NaN, ask, /^\{"ageMs":\d+000,.*"role":"leader"/],
+    [cluster.pidOf("m1"), askForNewFacts, /"health":"etcd does not answer/],
   ] as const) {
     await waitFor("equal answers", 60, async () => {
       const answer = await ask();
@@ -115,6 +118,6 @@ test("the real agent installs the launcher, and answers as its command does", as
       return true;
     });
     process.kill(pid, "SIGSTOP");
-    assert.match(await ask().finally(() => process.kill(pid, "SIGCONT")), whileFrozen);
+    assert.match(await askWhileFrozen().finally(() => process.kill(pid, "SIGCONT")), whileFrozen);
   }
 });
