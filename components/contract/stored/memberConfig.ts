@@ -2,7 +2,7 @@
  * A member's desired state: the JSON document in which Pulumi tells the agent how to configure the
  * machine. It is immutable, named by its hash (`config/<member>/<sha256>.json`), and holds no
  * secrets. Unknown fields are errors, so that an older agent rejects the document instead of
- * ignoring a field.
+ * ignoring a field. Only `extensions` is open.
  */
 
 import { createHash } from "node:crypto";
@@ -256,6 +256,11 @@ export const memberConfigSchema = z
     tags: tagsSchema.optional(),
     /** Tags for S3 objects that the agent uploads. */
     objectTags: tagsSchema.optional(),
+    /**
+     * For new settings that an agent may ignore, so that a cluster can go back to a release that
+     * does not know them. It stays absent before 0.8.0, because the agents of 0.6.0 reject it.
+     */
+    extensions: z.looseObject({}).exactOptional(),
   })
   .superRefine((config, context) => {
     const own = config.initialMembers.find((each) => each.name === config.member);

@@ -55,6 +55,13 @@ describe("a member's desired state", () => {
     backup: { everyMinutes: 15, keepLast: 96, drillEveryHours: 24 },
   };
 
+  test("a later release's settings are accepted under extensions, and nowhere else", () => {
+    const later = { keepDays: 30, retention: { minutes: 5 } };
+    const { text, sha256 } = renderMemberConfig({ ...config, extensions: later });
+    expect(parseMemberConfig(text, sha256)).toEqual({ ...config, extensions: later });
+    expect(memberConfigSchema.safeParse({ ...config, ...later }).success).toBe(false);
+  });
+
   test("a rendered document can be read, and only with its hash", () => {
     const { text, sha256 } = renderMemberConfig(config);
     expect(sha256).toBe(createHash("sha256").update(text).digest("hex"));
