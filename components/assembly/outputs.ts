@@ -3,6 +3,7 @@
 import * as pulumi from "@pulumi/pulumi";
 
 import { tcpPorts } from "../contract/names/ports.ts";
+import { joinKeepingKnown } from "../engine/knownValues.ts";
 import { formatPrometheusRules } from "../plan/monitoring/prometheusRules.ts";
 import {
   type GatewayConnection,
@@ -68,11 +69,13 @@ export function collectClusterOutputs(
     clientKey: client.privateKeyPem,
     connection: buildEtcdConnection(endpoints, client),
     clientConnections: pulumi.secret(
-      Object.fromEntries(
-        Object.entries(options.clientCertificates).map(([name, how]) => [
-          name,
-          buildEtcdConnection(endpoints, authority.issueConsumer(name, how)),
-        ]),
+      joinKeepingKnown(
+        Object.fromEntries(
+          Object.entries(options.clientCertificates).map(([name, how]) => [
+            name,
+            buildEtcdConnection(endpoints, authority.issueConsumer(name, how)),
+          ]),
+        ),
       ),
     ),
     gatewayConnections: Object.fromEntries(gatewayConnections),

@@ -6,12 +6,12 @@ import { resolveArtifact } from "../artifacts/machineFiles.ts";
 import { hashPackage } from "../artifacts/packageHash.ts";
 import { resolveIfKnown } from "../engine/knownValues.ts";
 import { abortOnProblems } from "../engine/refusal.ts";
+import { checkRenewOnly, renewOnlyVariable } from "../plan/changes/renewOnly.ts";
 import type { RecordedClusterState, RunDescription } from "../plan/changes/runRecords.ts";
+import { summarizeRun } from "../plan/changes/runSummary.ts";
 import {
-  checkRenewOnly,
-  describeSettingChanges,
-  listSettingChanges,
-  renewOnlyVariable,
+  compareSettings,
+  hasChanged,
   listSecretSettings,
   secretOutputMarker,
 } from "../plan/changes/settingChanges.ts";
@@ -73,11 +73,12 @@ export function compareWithLastRun(
   run: RunDescription,
   isBehind: boolean,
 ): { message: string | undefined; begunChanges: string[] | undefined } {
-  const changes = listSettingChanges(state.lastCompleted, run);
-  abortOnProblems(checkRenewOnly(process.env[renewOnlyVariable] ?? "", changes, state, isBehind));
+  const compared = compareSettings(state.lastCompleted, run);
+  const changes = compared.filter(hasChanged);
+  abortOnProblems(checkRenewOnly(process.env[renewOnlyVariable] ?? "", compared, state, isBehind));
   const earlier = state.unfinishedChanges;
   return {
-    message: describeSettingChanges(changes, state),
+    message: summarizeRun(compared, state),
     begunChanges: earlier && [...new Set([...earlier, ...changes.map(({ path }) => path)])],
   };
 }

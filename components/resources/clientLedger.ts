@@ -32,7 +32,7 @@ import {
   type ClientsOfRun,
   type IssuedClient,
 } from "../plan/changes/droppedClients.ts";
-import { isRenewOnly, renewOnlyVariable } from "../plan/changes/settingChanges.ts";
+import { isRenewOnly, renewOnlyVariable } from "../plan/changes/renewOnly.ts";
 import { buildLostRecordProblem } from "../plan/changes/runRecords.ts";
 import type { CaHierarchy } from "./certificateAuthorities.ts";
 import type { KeyRecordReader } from "../guards/keyRecord.ts";

@@ -5,7 +5,7 @@ import * as pulumi from "@pulumi/pulumi";
 import { resolveIfKnown } from "../engine/knownValues.ts";
 import { readPreviousOutputs } from "../engine/lastRun.ts";
 import { withholdUntil } from "../engine/order.ts";
-import { isRenewOnly, renewOnlyVariable } from "../plan/changes/settingChanges.ts";
+import { isRenewOnly, renewOnlyVariable } from "../plan/changes/renewOnly.ts";
 import { describeSshNeed } from "../plan/changes/sshNeed.ts";
 import type { MemberMachine } from "./memberMachine.ts";
 import type { SharedMachineArgs } from "./memberMachineArgs.ts";

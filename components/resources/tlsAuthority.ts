@@ -8,6 +8,7 @@ import { parseCaRotationOrThrow } from "../contract/access/authorities.ts";
 import { deriveGatewayLogin } from "../contract/access/gatewayLogin.ts";
 import { markAsRunError } from "../engine/refusal.ts";
 import type { ClientCertificateOptions } from "../etcdClusterArgs.ts";
+import { certificatePathPrefix } from "../plan/changes/changeLines.ts";
 import { countRevokedKeys } from "../plan/changes/revocation.ts";
 import { checkConnectionParameter } from "../plan/settings/validateCertificates.ts";
 import {
@@ -269,7 +270,7 @@ export class CertificateIssuer {
   describeConsumers(): Record<string, string> {
     return Object.fromEntries(
       [...this.consumers.values()].map(({ name, options: { leafOnly, parameterName } }) => [
-        `the certificate of ${name}`,
+        certificatePathPrefix + name,
         `issued${leafOnly ? " by the root" : ""}${parameterName ? ` into ${parameterName}` : ""}`,
       ]),
     );

@@ -86,7 +86,10 @@ test("the printed line revokes a removed client, and its name gets another key",
   );
   assert.deepEqual([stopped.failed, (await listKeys()).isApplied], [true, false]);
   const { said } = await succeed({ ...removed, ...revoked });
-  assert.match(said, /the certificate of search.v2 from issued to unset.*This takes access away/s);
+  assert.match(
+    said,
+    /This run takes access away, so all clients have to reconnect\.\n +- client search.v2: drops readwrite \/app\/; revokes key 1; no certificate\n/,
+  );
   assert.deepEqual(listRejectedSerials(), serials);
   const states = ["1 revoked", "1 gateway revoked"];
   assert.deepEqual(await listKeys(), { isApplied: true, states, serials });

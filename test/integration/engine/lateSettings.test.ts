@@ -125,7 +125,7 @@ const allPaths = [
 test("literals that become outputs change nothing, and only ids depend on their source", async () => {
   const { operations, said } = await succeed(allFrom("existing"));
   assert.deepEqual(operations, []);
-  assert.doesNotMatch(said, /This run changes|not known yet| (updated|created|deleted|replaced)/);
+  assert.doesNotMatch(said, /~ \S+: |not known yet| (updated|created|deleted|replaced)/);
   const dependents = getStateResources(await stack.exportState())
     .filter((each) => listDependencies(each).includes("source"))
     .map(({ type, urn }) => `${type.split(":").at(-1)} ${urn.split("::").at(-1)}`);
@@ -220,13 +220,13 @@ test("the renewal job with an unknown block deletes nothing", async () => {
 test("the renewal job notices a change behind an output", beforeRelease, async () => {
   const settings = { clientCidrs: [plainBlock, from("existing", otherBlock)] };
   const env = { ETCD_CLUSTER_RENEW_ONLY: "1" };
-  await refuse(/change clientCidrs\[1\] from 10.2.0.0\/24 to 10.3.0.0\/24/, settings, { env });
+  await refuse(/~ clientCidrs: adds 10.3.0.0\/24; drops 10.2.0.0\/24\n/, settings, { env });
 });
 
 test("an unknown value that was never recorded stays unknown", async () => {
   const settings = { endpointNames: ["Etcd.Corp.Example", "192.0.2.7", from("new", "b.example")] };
   const { said } = await succeed(settings, preview);
-  assert.match(said, /This run changes endpointNames\[2\] from unset to \(not known yet\)\./);
+  assert.match(said, /~ endpointNames: adds \(not known yet\)\n/);
   assert.ok(listPlanned(said).includes("replace etcd-tls-m1-server"), said);
   empty();
   const first = await succeed(allFrom("new"), { ...preview, args: ["--diff"] });

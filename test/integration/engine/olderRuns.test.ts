@@ -72,7 +72,7 @@ test("an older state neither revives a client's key, nor numbers one twice", asy
 });
 
 test("the scheduled job refuses other settings", async () => {
-  await refuse(/It would change size from 1 to 3\./, { size: 3 }, scheduled);
+  await refuse(/It would change:\n +~ size: from 1 to 3\n +Remedy/, { size: 3 }, scheduled);
 });
 
 test("an older state with the older program is refused", async () => {
@@ -335,7 +335,7 @@ test("the scheduled job finishes only its own runs", beforeRelease, async () => 
 test("the scheduled job refuses another package or artifact", beforeRelease, async () => {
   for (const file of ["etcd", "0/dist/wait.py"]) appendFileSync(join(stack.folder, file), "\n");
   await refuse(
-    /change package.sha256 from \w{12} to \w{12}, artifacts.etcd.sha256 /,
+    /change:\n +~ package.sha256: from \w{12} to \w{12}\n +~ artifacts.etcd.sha256: /,
     {},
     scheduled,
   );

@@ -23,13 +23,34 @@ function listReplaced(said: string): string[] {
   return [...said.matchAll(/^ \+- +((?:aws|pulumi):\S+ \S+)/gm)].map(([, what = ""]) => what);
 }
 
-test("one message names a change, and a run without changes has none", beforeRelease, async () => {
-  const { said } = await succeed({ maxTxnOps: 256 }, preview);
-  assert.deepEqual(said.split("Diagnostics:")[1]?.match(/This run.*/g), [
-    "This run changes maxTxnOps from 128 to 256. Members restart, one at a time, and keep their machines.",
-  ]);
+test("the first line tells a restart from new machines", beforeRelease, async () => {
+  for (const [settings, summary] of [
+    [
+      { maxTxnOps: 256 },
+      /^ +Members restart on their machines.*\n +~ maxTxnOps: from 128 to 256$/m,
+    ],
+    [{ instanceType: "m7i.xlarge" }, /^ +Members get new machines.*\n +~ instanceType: from /m],
+  ] as const) {
+    const { said } = await succeed(settings, preview);
+    assert.match(said.split("Diagnostics:")[1] ?? "", summary);
+    assert.match(said, /^ \+- +command:remote:Command etcd-m1-converge /m);
+  }
   const same = await succeed({}, { ...preview, args: ["--expect-no-changes"] });
-  assert.doesNotMatch(same.said, /This run/);
+  assert.doesNotMatch(same.said, /Clients keep|Members /);
+});
+
+test("a new client changes nothing in what another client's connection is delivered to", async () => {
+  const program: RunOptions["program"] = ({ EtcdCluster, Topic, pulumi, settings }) => {
+    const { clientConnections } = new EtcdCluster("etcd", settings);
+    return Object.keys(settings.clientCertificates ?? {}).map(
+      (name) => new Topic(`of-${name}`, { policy: pulumi.jsonStringify(clientConnections[name]) }),
+    );
+  };
+  await succeed({}, { program });
+  const settings = { clientCertificates: { app: {}, search: {} } };
+  const { said } = await succeed(settings, { ...preview, program });
+  assert.deepEqual([...new Set(said.match(/of-\w+ \w+/g))], ["of-search create"]);
+  assert.match(said, /Clients keep their connections.*\n +\+ client search: certificate issued\n/);
 });
 
 test("the message shows no secret of the stack's config", async (t) => {
@@ -37,7 +58,7 @@ test("the message shows no secret of the stack's config", async (t) => {
   await stack.pulumi("config", "set", "--secret", "owner", "second-secret");
   t.after(() => stack.pulumi("config", "rm", "owner"));
   const { said } = await succeed({ tags: { owner: "second-secret" } }, preview);
-  assert.match(said, /This run changes tags.owner\. No member/);
+  assert.match(said, /~ tags.owner: its values are secret\n/);
 });
 
 const programs: Record<string, NonNullable<RunOptions["program"]>> = {

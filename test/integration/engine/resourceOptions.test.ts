@@ -152,7 +152,7 @@ test("five protected parts revoke a key, and notice an older program or state", 
   await succeed(routine, { program });
   await succeed(routine, { ...preview, program, args: ["--expect-no-changes"] });
   await refuse(
-    /It would change bucket.protect from true to unset, bucket.tags.team from a to unset\./,
+    /change:\n +~ bucket.protect: from true to unset\n +~ bucket.tags.team: from a to unset\n +Remedy/,
     { ...routine, spot: true },
     { ...preview, program, env: { ETCD_CLUSTER_RENEW_ONLY: "1" } },
   );
