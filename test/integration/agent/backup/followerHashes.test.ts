@@ -9,6 +9,7 @@ import {
   hasDrillPassed,
 } from "../../../../scripts/agent/decisions/backup/drill.ts";
 import { UpkeepCluster } from "../../../support/agent/upkeepCluster.ts";
+import { beforeRelease } from "../../../support/repetitions.ts";
 
 const cluster = new UpkeepCluster(3, 2 ** 28);
 const { cloud } = cluster;
@@ -72,12 +73,16 @@ it("a diverged follower is no majority for its own backup", async () => {
   );
 });
 
-it("a follower's backup goes without a hash if its database may be uncached", async () => {
-  // No agent runs beside these members, so none confirms a preload.
-  for (let at = 0; at < 21; at += 1) await cluster.write(leader, "large", "x".repeat(2 ** 20));
-  const countAllHashes = () => Promise.all([leader, wrong, right].map(countHashes));
-  const before = await countAllHashes();
-  const key = await backUp(right);
-  assert.deepEqual(await countAllHashes(), before);
-  assert.equal(cloud.objectMetadata.get(key)?.["hash"], undefined);
-});
+it(
+  "a follower's backup goes without a hash if its database may be uncached",
+  beforeRelease,
+  async () => {
+    // No agent runs beside these members, so none confirms a preload.
+    for (let at = 0; at < 21; at += 1) await cluster.write(leader, "large", "x".repeat(2 ** 20));
+    const countAllHashes = () => Promise.all([leader, wrong, right].map(countHashes));
+    const before = await countAllHashes();
+    const key = await backUp(right);
+    assert.deepEqual(await countAllHashes(), before);
+    assert.equal(cloud.objectMetadata.get(key)?.["hash"], undefined);
+  },
+);

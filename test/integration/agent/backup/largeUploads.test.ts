@@ -20,6 +20,7 @@ import {
   type Clients,
   type TestLab,
 } from "../../../support/lab/frontSupport.ts";
+import { beforeRelease } from "../../../support/repetitions.ts";
 
 const name = "large-uploads";
 const folder = mkdtempSync(join(tmpdir(), "etcd-large-"));
@@ -95,7 +96,7 @@ describe("uploads beyond one put", { timeout: scaleDeadline(600_000) }, () => {
     rmSync(folder, { recursive: true });
   });
 
-  it("the lab takes a backup of more than 512 MiB in one put", async () => {
+  it("the lab takes a backup of more than 512 MiB in one put", beforeRelease, async () => {
     const [sparse, key, bytes] = [join(folder, "sparse.db"), "backups/m1/one.db", 513 * 2 ** 20];
     writeFileSync(sparse, "");
     truncateSync(sparse, bytes);

@@ -18,6 +18,7 @@ import { BootedAgent } from "../../../support/agent/bootedAgent.ts";
 import { UpkeepCluster } from "../../../support/agent/upkeepCluster.ts";
 import { connectToFirstMember } from "../../../support/agent/usageCommand.ts";
 import { until } from "../../../support/poll.ts";
+import { beforeRelease } from "../../../support/repetitions.ts";
 
 const hashBytes = (bytes: Buffer) => createHash("sha256").update(bytes).digest();
 
@@ -155,6 +156,8 @@ const situations: Record<
     size: number;
     settings?: object;
     result: object;
+    /** The cases that also run in `make test`. */
+    usualCases?: readonly ("good" | "changed")[];
     prepare: (steps: Steps) => ReturnType<Steps["backUp"]>;
   }
 > = {
@@ -169,6 +172,7 @@ const situations: Record<
   "an idle cluster that was compacted after its backup": {
     size: 1,
     result: { against: "live" },
+    usualCases: ["good", "changed"],
     prepare: async ({ cluster, compact, backUp }) => {
       const backup = await backUp();
       cluster.cloud.objectMetadata.delete(backup.key);
@@ -191,6 +195,7 @@ const situations: Record<
     size: 1,
     settings: { journalSeconds: 5 },
     result: { against: "live", log: { isCompared: true, provesBackup: true } },
+    usualCases: ["good", "changed"],
     prepare: async ({ cluster, client, bootAgent, startCompactor, backUp }) => {
       await bootAgent();
       await startCompactor();
@@ -207,6 +212,7 @@ const situations: Record<
   "a compactor, and no log archive": {
     size: 1,
     result: { against: "recorded" },
+    usualCases: ["good"],
     prepare: async ({ startCompactor, backUp }) => {
       await startCompactor();
       return backUp();
@@ -215,6 +221,7 @@ const situations: Record<
   "a compactor, no log archive, and a follower": {
     size: 3,
     result: { against: "recorded", own: { against: "recorded" } },
+    usualCases: ["changed"],
     prepare: async ({ leader, startCompactor, backUp, drill, listTagged }) => {
       await startCompactor();
       await backUp(leader);
@@ -227,22 +234,31 @@ const situations: Record<
   },
 };
 
-for (const [name, { size, settings, result, prepare }] of Object.entries(situations)) {
-  it(`${name}: old backups and log are tagged`, async (context) => {
+for (const [name, { size, settings, result, usualCases = [], prepare }] of Object.entries(
+  situations,
+)) {
+  const good = usualCases.includes("good") ? {} : beforeRelease;
+  const changed = usualCases.includes("changed") ? {} : beforeRelease;
+
+  it(`${name}: old backups and log are tagged`, good, async (context) => {
     const steps = await createCluster(context, size, settings);
     await prepare(steps);
     assert.partialDeepStrictEqual(await steps.drill(), result);
     assert.deepEqual(steps.listTagged(), steps.expirable);
   });
 
-  it(`${name}: a changed value fails the drill, and nothing is tagged`, async (context) => {
-    const steps = await createCluster(context, size, settings);
-    steps.changeValue(await prepare(steps));
-    const drilled = await steps.drill();
-    assert.equal(hasDrillPassed(drilled), false);
-    assert.match(JSON.stringify(drilled), /its keys have the hash \d+ instead of \d+/);
-    assert.deepEqual([...steps.cluster.cloud.tags.keys()], []);
-  });
+  it(
+    `${name}: a changed value fails the drill, and nothing is tagged`,
+    changed,
+    async (context) => {
+      const steps = await createCluster(context, size, settings);
+      steps.changeValue(await prepare(steps));
+      const drilled = await steps.drill();
+      assert.equal(hasDrillPassed(drilled), false);
+      assert.match(JSON.stringify(drilled), /its keys have the hash \d+ instead of \d+/);
+      assert.deepEqual([...steps.cluster.cloud.tags.keys()], []);
+    },
+  );
 }
 
 it("a good backup of an empty keyspace passes, whatever etcd has cached at a compaction", async (context) => {
@@ -273,17 +289,22 @@ it("a recorded hash does not override the live mismatch of a drill that broke of
   assert.deepEqual([...cloud.tags.keys()], []);
 });
 
-it("status says after a week without a proof that backups do not expire, also after a reboot", async (context) => {
-  const { cluster, drill } = await createCluster(context, 1);
-  const readNoticeAt = async (hours: number) => {
-    cluster.clockAheadHours = hours;
-    cluster.forget("m1");
-    await cluster.look("m1");
-    return (JSON.parse((await cluster.agent("m1", "status")).stdout) as { notice?: string }).notice;
-  };
-  assert.equal(await readNoticeAt(0), undefined);
-  assert.equal(await readNoticeAt(167), undefined);
-  assert.match((await readNoticeAt(168)) ?? "", /^its backups do not expire, .* for 7 days/);
-  await drill();
-  assert.equal(await readNoticeAt(168), undefined);
-});
+it(
+  "status says after a week without a proof that backups do not expire, also after a reboot",
+  beforeRelease,
+  async (context) => {
+    const { cluster, drill } = await createCluster(context, 1);
+    const readNoticeAt = async (hours: number) => {
+      cluster.clockAheadHours = hours;
+      cluster.forget("m1");
+      await cluster.look("m1");
+      return (JSON.parse((await cluster.agent("m1", "status")).stdout) as { notice?: string })
+        .notice;
+    };
+    assert.equal(await readNoticeAt(0), undefined);
+    assert.equal(await readNoticeAt(167), undefined);
+    assert.match((await readNoticeAt(168)) ?? "", /^its backups do not expire, .* for 7 days/);
+    await drill();
+    assert.equal(await readNoticeAt(168), undefined);
+  },
+);

@@ -172,7 +172,7 @@ it("turned off by hand: the agent blocks clients, says so, and admits them witho
     cluster.cloud.refuse = () => false;
   });
   await cluster.etcdctl(leader, "auth", "disable");
-  await until("the follower blocks clients", () => listRules().includes("blackhole"), 60);
+  await until("the follower blocks clients", () => listRules().includes("blackhole"), 60, 250);
   assert.equal(await callFromOutside(follower, "get", "/secret"), "no answer");
   assert.equal(await cluster.etcdctl(follower, "get", "/secret"), "/secret\n1");
   const readStatus = async () =>
@@ -238,9 +238,12 @@ it("a client that has locked the agents out is blocked too", async () => {
   await cluster.etcdctlAs("app", "auth", "enable");
   cluster.publish({ enabled: true, users });
   const agent = new BootedAgent(cluster, follower);
-  await until("the follower blocks clients", () => listRules().includes("blackhole"), 90).finally(
-    () => agent.stop(),
-  );
+  await until(
+    "the follower blocks clients",
+    () => listRules().includes("blackhole"),
+    90,
+    250,
+  ).finally(() => agent.stop());
   assert.equal(await callFromOutside(follower, "put", "/app/a", "1"), "no answer");
   await verifyAll();
 });

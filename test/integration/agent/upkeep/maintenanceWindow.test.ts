@@ -17,6 +17,7 @@ import { UpkeepCluster } from "../../../support/agent/upkeepCluster.ts";
 import { connectToFirstMember } from "../../../support/agent/usageCommand.ts";
 import { eventually, until } from "../../../support/poll.ts";
 import { reservePort } from "../../../support/ports.ts";
+import { beforeRelease } from "../../../support/repetitions.ts";
 
 const cluster = new UpkeepCluster(3, 2 ** 26);
 await cluster.start();
@@ -201,41 +202,45 @@ test("apt's timer is skipped only while the desired state has a window", async (
   assert.equal(await check(), 0);
 });
 
-test("a defragmentation waits for the window, and for the update lock", async (t) => {
-  const single = new UpkeepCluster(1, 2 ** 28);
-  await single.start();
-  const client = connectToFirstMember(single);
-  t.after(async () => {
-    client.close();
-    await single.stop();
-  });
-  // Without etcd's programs, upkeep spends no time on backups and drills.
-  rmSync(join(single.root("m1"), "opt/etcd-cluster/etcd/current"));
-  for (let at = 0; at < 100; at += 1) await client.put("large").value(Buffer.alloc(2 ** 20));
-  const { header } = await client.put("large").value("");
-  await single.etcdctl("m1", "compact", "--physical", header.revision);
-  const isDefragmented = async () =>
-    (await single.upkeep("m1")).done.some((task) => task.startsWith("defragmented m1"));
-  await until(
-    "etcd has freed the pages",
-    async () => {
-      await client.put("large").value("");
-      return /"DBSizeInUse" : \d{1,7}$/m.test(
-        await single.etcdctl("m1", "endpoint", "status", "-w", "fields"),
-      );
-    },
-    60,
-    200,
-  );
-  single.clockAheadHours = -26;
-  assert.equal(await isDefragmented(), false);
-  single.clockAheadHours = 0;
-  single.desireWindow(windowIn(60));
-  assert.equal(await isDefragmented(), false);
-  single.desireWindow(windowIn(-60));
-  await client.put("etcd-cluster/turn").value("m1");
-  assert.equal(await isDefragmented(), false);
-  await client.delete().key("etcd-cluster/turn");
-  assert.equal(await isDefragmented(), true);
-  assert.equal(await client.get("etcd-cluster/turn").string(), null);
-});
+test(
+  "a defragmentation waits for the window, and for the update lock",
+  beforeRelease,
+  async (t) => {
+    const single = new UpkeepCluster(1, 2 ** 28);
+    await single.start();
+    const client = connectToFirstMember(single);
+    t.after(async () => {
+      client.close();
+      await single.stop();
+    });
+    // Without etcd's programs, upkeep spends no time on backups and drills.
+    rmSync(join(single.root("m1"), "opt/etcd-cluster/etcd/current"));
+    for (let at = 0; at < 100; at += 1) await client.put("large").value(Buffer.alloc(2 ** 20));
+    const { header } = await client.put("large").value("");
+    await single.etcdctl("m1", "compact", "--physical", header.revision);
+    const isDefragmented = async () =>
+      (await single.upkeep("m1")).done.some((task) => task.startsWith("defragmented m1"));
+    await until(
+      "etcd has freed the pages",
+      async () => {
+        await client.put("large").value("");
+        return /"DBSizeInUse" : \d{1,7}$/m.test(
+          await single.etcdctl("m1", "endpoint", "status", "-w", "fields"),
+        );
+      },
+      60,
+      200,
+    );
+    single.clockAheadHours = -26;
+    assert.equal(await isDefragmented(), false);
+    single.clockAheadHours = 0;
+    single.desireWindow(windowIn(60));
+    assert.equal(await isDefragmented(), false);
+    single.desireWindow(windowIn(-60));
+    await client.put("etcd-cluster/turn").value("m1");
+    assert.equal(await isDefragmented(), false);
+    await client.delete().key("etcd-cluster/turn");
+    assert.equal(await isDefragmented(), true);
+    assert.equal(await client.get("etcd-cluster/turn").string(), null);
+  },
+);

@@ -175,46 +175,51 @@ describe("near the quota", { concurrency: true }, () => {
     );
   }
 
-  it("full files are defragmented beside a dead member, as soon as no snapshot, lock or full volume prevents it", async (context) => {
-    const stage = await startStage(context, 3, false);
-    const { cluster, client, readMetric, fillTo, startAgents, readAgentLogs, smallVolume } = stage;
-    const compacted = Math.floor((await fillTo(0.985)) / 3);
-    await client.put("etcd-cluster/turn").value("m3");
-    await client.kv.compact({ revision: compacted, physical: true });
-    await eventually(async () => {
-      await client.put("beat").value("");
-      const inUse = await readMetric("etcd_mvcc_db_total_size_in_use_in_bytes");
-      assert.ok(Math.max(...inUse) < 0.85 * quotaBytes);
-    });
-    const id = BigInt((await client.maintenance.status()).header.member_id).toString(16);
-    await cluster.etcdctl(await cluster.leader(), "move-leader", id);
-    await startAgents();
-    await runDefragmentingRounds(cluster);
-    assert.deepEqual(await readMetric(defragmentations), [0, 0]);
+  it(
+    "full files are defragmented beside a dead member, as soon as no snapshot, lock or full volume prevents it",
+    beforeRelease,
+    async (context) => {
+      const stage = await startStage(context, 3, false);
+      const { cluster, client, readMetric, fillTo, startAgents, readAgentLogs, smallVolume } =
+        stage;
+      const compacted = Math.floor((await fillTo(0.985)) / 3);
+      await client.put("etcd-cluster/turn").value("m3");
+      await client.kv.compact({ revision: compacted, physical: true });
+      await eventually(async () => {
+        await client.put("beat").value("");
+        const inUse = await readMetric("etcd_mvcc_db_total_size_in_use_in_bytes");
+        assert.ok(Math.max(...inUse) < 0.85 * quotaBytes);
+      });
+      const id = BigInt((await client.maintenance.status()).header.member_id).toString(16);
+      await cluster.etcdctl(await cluster.leader(), "move-leader", id);
+      await startAgents();
+      await runDefragmentingRounds(cluster);
+      assert.deepEqual(await readMetric(defragmentations), [0, 0]);
 
-    const snapshot = (await client.maintenance.snapshot()) as unknown as NodeJS.ReadableStream;
-    await once(snapshot, "data");
-    snapshot.on("error", () => undefined).pause();
-    const { bavail, bsize } = statfsSync(smallVolume);
-    const ballast = join(smallVolume, "ballast");
-    execFileSync("fallocate", ["-l", String(bavail * bsize - 72 * 2 ** 20), ballast]);
-    await client.delete().key("etcd-cluster/turn");
-    await until("m2 lacks the space", () => /defragmenting m2 needs/.test(readAgentLogs()), 30);
-    rmSync(ballast);
-    await eventually(async () => {
-      assert.deepEqual(await readMetric(defragmentations), [0, 1]);
-      // While m2 has the lock, m1 would wait for that, and not for the snapshot.
-      assert.equal(await client.get("etcd-cluster/turn"), null);
-    });
-    await runDefragmentingRounds(cluster);
-    assert.deepEqual(await readMetric("etcd_disk_defrag_inflight"), [0, 0]);
-    assert.equal(await cluster.leader(), "m1");
+      const snapshot = (await client.maintenance.snapshot()) as unknown as NodeJS.ReadableStream;
+      await once(snapshot, "data");
+      snapshot.on("error", () => undefined).pause();
+      const { bavail, bsize } = statfsSync(smallVolume);
+      const ballast = join(smallVolume, "ballast");
+      execFileSync("fallocate", ["-l", String(bavail * bsize - 72 * 2 ** 20), ballast]);
+      await client.delete().key("etcd-cluster/turn");
+      await until("m2 lacks the space", () => /defragmenting m2 needs/.test(readAgentLogs()), 30);
+      rmSync(ballast);
+      await eventually(async () => {
+        assert.deepEqual(await readMetric(defragmentations), [0, 1]);
+        // While m2 has the lock, m1 would wait for that, and not for the snapshot.
+        assert.equal(await client.get("etcd-cluster/turn"), null);
+      });
+      await runDefragmentingRounds(cluster);
+      assert.deepEqual(await readMetric("etcd_disk_defrag_inflight"), [0, 0]);
+      assert.equal(await cluster.leader(), "m1");
 
-    snapshot.resume();
-    await eventually(async () => {
-      assert.deepEqual(await readMetric(defragmentations), [1, 1]);
-    });
-    assert.equal(await cluster.leader(), "m2");
-    assert.deepEqual(await readMetric(compactRevision), [compacted, compacted]);
-  });
+      snapshot.resume();
+      await eventually(async () => {
+        assert.deepEqual(await readMetric(defragmentations), [1, 1]);
+      });
+      assert.equal(await cluster.leader(), "m2");
+      assert.deepEqual(await readMetric(compactRevision), [compacted, compacted]);
+    },
+  );
 });

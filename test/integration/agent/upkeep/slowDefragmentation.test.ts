@@ -18,6 +18,7 @@ import { BootedAgent } from "../../../support/agent/bootedAgent.ts";
 import { UpkeepCluster } from "../../../support/agent/upkeepCluster.ts";
 import { allocateAddress } from "../../../support/etcd/addresses.ts";
 import { eventually, until, waitFor } from "../../../support/poll.ts";
+import { beforeRelease } from "../../../support/repetitions.ts";
 
 const names = ["m1", "m2", "m3"];
 
@@ -115,7 +116,7 @@ it("without an alarm, clients are sent away only if the member has the update lo
 });
 
 describe("NOSPACE", () => {
-  it("waits for a defragmentation that no agent is waiting for", async (context) => {
+  it("waits for a defragmentation that no agent is waiting for", beforeRelease, async (context) => {
     const { cluster, ...steps } = createCluster(context);
     await cluster.start();
     await steps.fill();
@@ -144,70 +145,75 @@ describe("NOSPACE", () => {
     await steps.untilWritable();
   });
 
-  it("keeps a lease of 10 s alive while each member defragments for longer", async (context) => {
-    const { cluster, ...steps } = createCluster(context);
-    await cluster.start();
-    steps.startAgents(...names);
-    await waitFor("the agents' metrics", 180, () =>
-      Promise.resolve(cluster.cloud.calls.length >= 3 || undefined),
-    );
-    // A follower's defragmentation may begin before its agent has seen the alarm.
-    steps.signal("SIGSTOP", ...names);
-    const lease = (await cluster.etcdctl("m1", "lease", "grant", "10")).split(" ")[1] ?? "";
-    await cluster.etcdctl("m1", "put", "lock", "held", "--lease", lease);
-    // A load balancer without health checks, which begins with a follower.
-    let connections = names.indexOf(await cluster.leader()) + 1;
-    const localAddress = allocateAddress();
-    const balancer = createServer((client) => {
-      const host = cluster.addressOf(names[connections++ % 3] ?? "");
-      const member = connect({ host, port: 2379, localAddress });
-      pipeline(client, member, client, () => undefined);
-    }).listen(0, "127.0.0.1");
-    await once(balancer, "listening");
-    const at = (path: string) => join(cluster.root("m1"), path);
-    const keeper = spawn(
-      at("opt/etcd-cluster/etcd/current/etcdctl"),
-      [
-        `--endpoints=https://127.0.0.1:${(balancer.address() as AddressInfo).port}`,
-        `--cacert=${at("etc/etcd/pki/client-ca.crt")}`,
-        `--cert=${at("etc/etcd/pki/agent.crt")}`,
-        `--key=${at("etc/etcd/pki/agent.key")}`,
-        "lease",
-        "keep-alive",
-        lease,
-      ],
-      { stdio: ["ignore", "pipe", "ignore"] },
-    );
-    let renewals = 0;
-    createInterface({ input: keeper.stdout }).on("line", () => (renewals += 1));
-    context.after(() => {
-      keeper.kill();
-      balancer.close();
-    });
-    await steps.fill();
-    const finish = new Map<string, () => unknown>();
-    for (const name of names) finish.set(name, await steps.block(name));
-    while (finish.size > 0) {
-      const { value: name } = await waitFor("a defragmentation", 90, async () => {
-        for (const each of finish.keys()) {
-          if (await steps.readMetric(each, "etcd_server_is_leader")) steps.signal("SIGCONT", each);
-          if ((await steps.readMetric(each, "etcd_disk_defrag_inflight")) === 1) return each;
-        }
-        throw new Error(`${[...finish.keys()].join()} are left; ${steps.readProblems()}`);
+  it(
+    "keeps a lease of 10 s alive while each member defragments for longer",
+    beforeRelease,
+    async (context) => {
+      const { cluster, ...steps } = createCluster(context);
+      await cluster.start();
+      steps.startAgents(...names);
+      await waitFor("the agents' metrics", 180, () =>
+        Promise.resolve(cluster.cloud.calls.length >= 3 || undefined),
+      );
+      // A follower's defragmentation may begin before its agent has seen the alarm.
+      steps.signal("SIGSTOP", ...names);
+      const lease = (await cluster.etcdctl("m1", "lease", "grant", "10")).split(" ")[1] ?? "";
+      await cluster.etcdctl("m1", "put", "lock", "held", "--lease", lease);
+      // A load balancer without health checks, which begins with a follower.
+      let connections = names.indexOf(await cluster.leader()) + 1;
+      const localAddress = allocateAddress();
+      const balancer = createServer((client) => {
+        const host = cluster.addressOf(names[connections++ % 3] ?? "");
+        const member = connect({ host, port: 2379, localAddress });
+        pipeline(client, member, client, () => undefined);
+      }).listen(0, "127.0.0.1");
+      await once(balancer, "listening");
+      const at = (path: string) => join(cluster.root("m1"), path);
+      const keeper = spawn(
+        at("opt/etcd-cluster/etcd/current/etcdctl"),
+        [
+          `--endpoints=https://127.0.0.1:${(balancer.address() as AddressInfo).port}`,
+          `--cacert=${at("etc/etcd/pki/client-ca.crt")}`,
+          `--cert=${at("etc/etcd/pki/agent.crt")}`,
+          `--key=${at("etc/etcd/pki/agent.key")}`,
+          "lease",
+          "keep-alive",
+          lease,
+        ],
+        { stdio: ["ignore", "pipe", "ignore"] },
+      );
+      let renewals = 0;
+      createInterface({ input: keeper.stdout }).on("line", () => (renewals += 1));
+      context.after(() => {
+        keeper.kill();
+        balancer.close();
       });
-      steps.signal("SIGCONT", name);
-      // etcdctl renews after a third of the lease's time, so four renewals span all of it.
-      const lastRenewal = renewals + 4;
-      const isOver = () => renewals >= lastRenewal || keeper.exitCode !== null;
-      await until("the lease has outlived its time", isOver, 30);
-      assert.equal(await steps.readMetric(name, "etcd_server_is_leader"), 0);
-      finish.get(name)?.();
-      finish.delete(name);
-    }
-    await steps.untilWritable();
-    assert.equal(await cluster.etcdctl("m1", "get", "lock", "--print-value-only"), "held");
-    assert.equal(keeper.exitCode, null);
-  });
+      await steps.fill();
+      const finish = new Map<string, () => unknown>();
+      for (const name of names) finish.set(name, await steps.block(name));
+      while (finish.size > 0) {
+        const { value: name } = await waitFor("a defragmentation", 90, async () => {
+          for (const each of finish.keys()) {
+            if (await steps.readMetric(each, "etcd_server_is_leader"))
+              steps.signal("SIGCONT", each);
+            if ((await steps.readMetric(each, "etcd_disk_defrag_inflight")) === 1) return each;
+          }
+          throw new Error(`${[...finish.keys()].join()} are left; ${steps.readProblems()}`);
+        });
+        steps.signal("SIGCONT", name);
+        // etcdctl renews after a third of the lease's time, so four renewals span all of it.
+        const lastRenewal = renewals + 4;
+        const isOver = () => renewals >= lastRenewal || keeper.exitCode !== null;
+        await until("the lease has outlived its time", isOver, 30);
+        assert.equal(await steps.readMetric(name, "etcd_server_is_leader"), 0);
+        finish.get(name)?.();
+        finish.delete(name);
+      }
+      await steps.untilWritable();
+      assert.equal(await cluster.etcdctl("m1", "get", "lock", "--print-value-only"), "held");
+      assert.equal(keeper.exitCode, null);
+    },
+  );
 
   it("does not defragment a follower whose volume lacks the space", async (context) => {
     const { cluster, ...steps } = createCluster(context);

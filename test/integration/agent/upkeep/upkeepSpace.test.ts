@@ -19,6 +19,7 @@ import { BootedAgent } from "../../../support/agent/bootedAgent.ts";
 import { UpkeepCluster } from "../../../support/agent/upkeepCluster.ts";
 import { scaleDeadline } from "../../../support/deadline.ts";
 import { eventually, waitFor } from "../../../support/poll.ts";
+import { beforeRelease } from "../../../support/repetitions.ts";
 
 const quotaMiB = Number(process.env["QUOTA_MIB"] ?? 32);
 const quotaBytes = quotaMiB * 2 ** 20;
@@ -194,65 +195,81 @@ describe("NOSPACE", { timeout: scaleDeadline(600_000 + 1000 * quotaMiB) }, () =>
     );
   });
 
-  it("stays for live data, without defragmenting again and again, and ends when keys are deleted", async (context) => {
-    await fillWithLiveData();
-    const leader = await cluster.leader();
-    const before = await defragmentations();
-    const { failedCures = 0 } = await upkeepOf(leader);
-    await eventually(async () => {
-      assert.ok(((await upkeepOf(leader)).failedCures ?? 0) >= failedCures + 2);
-    });
-    assert.deepEqual(await defragmentations(), before);
-    assert.match(await cluster.etcdctl("m1", "alarm", "list"), /NOSPACE/);
-    // Every second key.
-    await cluster.etcdctl("m1", "del", "--prefix", "kept-0-");
-    await writesAreBack(context, "keys were deleted");
-    assert.equal((await upkeepOf(leader)).problems?.["defragmentation"], undefined);
-  });
+  it(
+    "stays for live data, without defragmenting again and again, and ends when keys are deleted",
+    beforeRelease,
+    async (context) => {
+      await fillWithLiveData();
+      const leader = await cluster.leader();
+      const before = await defragmentations();
+      const { failedCures = 0 } = await upkeepOf(leader);
+      await eventually(async () => {
+        assert.ok(((await upkeepOf(leader)).failedCures ?? 0) >= failedCures + 2);
+      });
+      assert.deepEqual(await defragmentations(), before);
+      assert.match(await cluster.etcdctl("m1", "alarm", "list"), /NOSPACE/);
+      // Every second key.
+      await cluster.etcdctl("m1", "del", "--prefix", "kept-0-");
+      await writesAreBack(context, "keys were deleted");
+      assert.equal((await upkeepOf(leader)).problems?.["defragmentation"], undefined);
+    },
+  );
 
-  it("ends when the last member has a larger quota, not before, and without a defragmentation", async (context) => {
-    await fillWithLiveData();
-    const larger = `--quota-backend-bytes=${2 * quotaBytes}`;
-    await restart("m1", larger);
-    await restart("m2", larger);
-    await untilProblem(/used up by live data, even after defragmentation: m3 has/);
-    assert.match(await cluster.etcdctl("m1", "alarm", "list"), /NOSPACE/);
-    // A round that began before a restart may have defragmented that member.
-    const [m1, m2] = await defragmentations();
-    await restart("m3", larger);
-    await writesAreBack(context, "the last restart");
-    assert.deepEqual(await defragmentations(), [m1, m2, 0]);
-  });
+  it(
+    "ends when the last member has a larger quota, not before, and without a defragmentation",
+    beforeRelease,
+    async (context) => {
+      await fillWithLiveData();
+      const larger = `--quota-backend-bytes=${2 * quotaBytes}`;
+      await restart("m1", larger);
+      await restart("m2", larger);
+      await untilProblem(/used up by live data, even after defragmentation: m3 has/);
+      assert.match(await cluster.etcdctl("m1", "alarm", "list"), /NOSPACE/);
+      // A round that began before a restart may have defragmented that member.
+      const [m1, m2] = await defragmentations();
+      await restart("m3", larger);
+      await writesAreBack(context, "the last restart");
+      assert.deepEqual(await defragmentations(), [m1, m2, 0]);
+    },
+  );
 
   for (const role of ["the leader", "a follower"]) {
-    it(`ends although ${role} is taking a snapshot, and that backup is completed`, async (context) => {
-      const member = role === "the leader" ? await cluster.leader() : await findFollower();
-      await fillWithHistory(member);
-      const begun = stallSnapshots(member);
-      const backup = cluster.agent(member, "backup", "--reason", "asked");
-      await waitFor("the snapshot", 90, () => Promise.resolve(existsSync(begun) || undefined));
-      startAgents();
-      await writesAreBack(context, "the agents started");
-      const { exitCode, stdout, stderr } = await backup;
-      assert.equal(exitCode, 0, stderr);
-      assert.match(stderr, /^a defragmentation has interrupted the snapshot; taking it again$/m);
-      assert.equal((JSON.parse(stdout) as { member: string }).member, member);
-    });
+    it(
+      `ends although ${role} is taking a snapshot, and that backup is completed`,
+      role === "the leader" ? {} : beforeRelease,
+      async (context) => {
+        const member = role === "the leader" ? await cluster.leader() : await findFollower();
+        await fillWithHistory(member);
+        const begun = stallSnapshots(member);
+        const backup = cluster.agent(member, "backup", "--reason", "asked");
+        await waitFor("the snapshot", 90, () => Promise.resolve(existsSync(begun) || undefined));
+        startAgents();
+        await writesAreBack(context, "the agents started");
+        const { exitCode, stdout, stderr } = await backup;
+        assert.equal(exitCode, 0, stderr);
+        assert.match(stderr, /^a defragmentation has interrupted the snapshot; taking it again$/m);
+        assert.equal((JSON.parse(stdout) as { member: string }).member, member);
+      },
+    );
   }
 
-  it("ends when a member that has failed to defragment can do it", async (context) => {
-    // etcd would end if it looked for old snapshots while their folder is gone.
-    await restart("m2", "--max-snapshots=0");
-    await fillWithHistory("m2");
-    // Defragmentation writes its copy into this folder.
-    const folder = join(cluster.root("m2"), "var/lib/etcd/data/member/snap");
-    renameSync(folder, `${folder}.away`);
-    try {
-      startAgents();
-      await untilProblem(/no such file or directory/);
-    } finally {
-      renameSync(`${folder}.away`, folder);
-    }
-    await writesAreBack(context, "the failure ended");
-  });
+  it(
+    "ends when a member that has failed to defragment can do it",
+    beforeRelease,
+    async (context) => {
+      // etcd would end if it looked for old snapshots while their folder is gone.
+      await restart("m2", "--max-snapshots=0");
+      await fillWithHistory("m2");
+      // Defragmentation writes its copy into this folder.
+      const folder = join(cluster.root("m2"), "var/lib/etcd/data/member/snap");
+      renameSync(folder, `${folder}.away`);
+      try {
+        startAgents();
+        await untilProblem(/no such file or directory/);
+      } finally {
+        renameSync(`${folder}.away`, folder);
+      }
+      await writesAreBack(context, "the failure ended");
+    },
+  );
 });
