@@ -21,6 +21,7 @@ import {
 } from "../../support/etcd/moveEnds.ts";
 import { NetworkLink, type LinkShape, type LinkTraffic } from "../../support/networkLink.ts";
 import { until } from "../../support/poll.ts";
+import { beforeRelease } from "../../support/repetitions.ts";
 
 const ends = new Ends();
 afterEach(async () => ends.stop());
@@ -44,7 +45,7 @@ function assertGrowth([small, large]: LinkTraffic[], most: LinkTraffic): void {
   }
 }
 
-describe("what crosses the link", () => {
+describe("what crosses the link", beforeRelease, () => {
   it("for 10 MB more in a move: six downloads and one upload, in few round trips", async (t) => {
     const traffic: LinkTraffic[] = [];
     for (const scale of [0.1, 0.56]) {
@@ -101,7 +102,7 @@ describe("over a slow link", () => {
     return { rttMs: 5, downMbit: mbit, upMbit: mbit };
   };
 
-  it("a page that times out is read again with fewer keys", async () => {
+  it("a page that times out is read again with fewer keys", beforeRelease, async () => {
     const old = await ends.side();
     await fill(old, 100, 10_000);
     const etcd = await ends.connectOver(openLink(carrying(600_000)), old.member, timeoutsMs);
@@ -110,15 +111,19 @@ describe("over a slow link", () => {
     assert.deepEqual([sizes[0], sizes.reduce((sum, size) => sum + size)], [2, 100]);
   });
 
-  it("a value that outlasts an attempt is written and read all the same", async () => {
-    const { member } = await ends.side();
-    const etcd = await ends.connectOver(openLink(carrying(300_000)), member, timeoutsMs);
-    const [key, value] = [Buffer.from("large"), randomBytes(450_000)];
-    await etcd.ask(async (client) => client.kv.put({ key, value }));
-    assert.deepEqual((await etcd.readKeys([key]))[0]?.value, value);
-  });
+  it(
+    "a value that outlasts an attempt is written and read all the same",
+    beforeRelease,
+    async () => {
+      const { member } = await ends.side();
+      const etcd = await ends.connectOver(openLink(carrying(300_000)), member, timeoutsMs);
+      const [key, value] = [Buffer.from("large"), randomBytes(450_000)];
+      await etcd.ask(async (client) => client.kv.put({ key, value }));
+      assert.deepEqual((await etcd.readKeys([key]))[0]?.value, value);
+    },
+  );
 
-  it("a request that cannot succeed blames the link, not etcd", async () => {
+  it("a request that cannot succeed blames the link, not etcd", beforeRelease, async () => {
     const { member } = await ends.side();
     const limits = { ...timeoutsMs, slowLink: attempt };
     const etcd = await ends.connectOver(openLink(carrying(300_000)), member, limits);
@@ -166,7 +171,7 @@ describe("over a slow link", () => {
     assert.deepEqual(hadMoreTime, [false]);
   });
 
-  it("dead endpoints get no more time than one attempt each", async () => {
+  it("dead endpoints get no more time than one attempt each", beforeRelease, async () => {
     const [alive, dead] = await Promise.all([ends.side(), ends.side()]);
     const endpoints = [dead, dead, alive].map(({ member }) => member.clientUrl);
     const etcd = ends.closing(new FailoverEtcdClient({ endpoints }, neverAborted, timeoutsMs));
@@ -183,17 +188,21 @@ describe("over a slow link", () => {
     assert.deepEqual(hadMoreTime, [false, true]);
   });
 
-  it("a connection that dies gets no more time than one attempt, also the second time", async () => {
-    const { member } = await ends.side();
-    const link = openLink({ rttMs: 5 });
-    // A call that went to the connection for slow links would fail, and blame the link.
-    const etcd = await ends.connectOver(link, member, { ...timeoutsMs, slowLink: 1 });
-    for (let drops = 0; drops < 2; drops += 1) {
-      await etcd.revision();
-      link.forgetConnections();
-      assert.equal(await etcd.revision(), 1n);
-    }
-  });
+  it(
+    "a connection that dies gets no more time than one attempt, also the second time",
+    beforeRelease,
+    async () => {
+      const { member } = await ends.side();
+      const link = openLink({ rttMs: 5 });
+      // A call that went to the connection for slow links would fail, and blame the link.
+      const etcd = await ends.connectOver(link, member, { ...timeoutsMs, slowLink: 1 });
+      for (let drops = 0; drops < 2; drops += 1) {
+        await etcd.revision();
+        link.forgetConnections();
+        assert.equal(await etcd.revision(), 1n);
+      }
+    },
+  );
 
   it("a frozen backend behind a round-robin URL is left, and later calls avoid it", async () => {
     const [alive, frozen] = await Promise.all([ends.side(), ends.side()]);

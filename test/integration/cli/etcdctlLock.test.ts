@@ -180,7 +180,8 @@ function endIfRunning(pid: string): void {
 
 describe("the program of lock", { concurrency: 3 }, () => {
   for (const [name, cause, code, message, keepsKey] of faults) {
-    it(`is ended with its children: ${name}`, async () => {
+    const options = ["silent", "revoked", "crashed", "killed"].includes(name) ? {} : beforeRelease;
+    it(`is ended with its children: ${name}`, options, async () => {
       const job = await startJob(name);
       await cause(job);
       const { exitCode, stderr } = await job.child;
@@ -193,7 +194,8 @@ describe("the program of lock", { concurrency: 3 }, () => {
   }
 
   for (const [name, interrupt, code, message] of interruptions) {
-    it(`is ended with its children before the next holder begins: ${name}`, async () => {
+    const options = name === "terminated" ? {} : beforeRelease;
+    it(`is ended with its children before the next holder begins: ${name}`, options, async () => {
       const job = await startJob(name);
       const next = await queueCounter(name, job.pids);
       await interrupt(job);
@@ -223,7 +225,8 @@ describe("the program of lock", { concurrency: 3 }, () => {
   });
 
   for (const [name, starter] of Object.entries(orphanStarters)) {
-    it(`is ended with an orphan before the next holder begins: ${name}`, async (t) => {
+    const options = name !== "newTitle" ? {} : beforeRelease;
+    it(`is ended with an orphan before the next holder begins: ${name}`, options, async (t) => {
       const script = `(${starter}) > ${name}.pid; echo runs; exec sleep 300`;
       const { child, waitForText } = await cluster.start(["lock", name, "--", "sh", "-c", script]);
       await waitForText("runs");
@@ -239,36 +242,47 @@ describe("the program of lock", { concurrency: 3 }, () => {
     });
   }
 
-  it("keeps the lock for an orphan with an empty environment", async () => {
+  it("keeps the lock for an orphan with an empty environment", beforeRelease, async () => {
     const script = "env -i sleep 2 >/dev/null 2>&1 & echo $! > bare.pid";
     const { child } = await cluster.start(["lock", "bare", "--", "sh", "-c", script]);
     const { exitCode } = await child;
     assert.deepEqual([exitCode, readProcessFile(readPid("bare.pid"), "cmdline")], [0, ""]);
   });
 
-  it("leaves its daemon alone when Ctrl-C ends the wait for its children", async (t) => {
-    const script = `exec >/dev/null 2>&1
+  it(
+    "leaves its daemon alone when Ctrl-C ends the wait for its children",
+    beforeRelease,
+    async (t) => {
+      const script = `exec >/dev/null 2>&1
       setsid sleep 300 & echo $! > spared.pid
       sleep 300 & echo $! > listed.pid`;
-    const { child, waitForText } = await cluster.start(["lock", "spare", "--", "sh", "-c", script]);
-    await waitForText("sh has ended");
-    const [daemon, worker] = [readPid("spared.pid"), readPid("listed.pid")];
-    t.after(() => {
-      endIfRunning(daemon);
-    });
-    process.kill(-Number(child.pid), "SIGINT");
-    const { exitCode, stderr } = await child;
-    assert.deepEqual(
-      [exitCode, readProcessFile(worker, "cmdline"), readProcessFile(daemon, "cmdline")],
-      [0, "", "sleep\x00300\x00"],
-    );
-    assert.equal(
-      stderr.split("\n")[0],
-      `sh has ended, and the lock is held until its children have too: ${worker}. Ctrl-C ends them`,
-    );
-  });
+      const { child, waitForText } = await cluster.start([
+        "lock",
+        "spare",
+        "--",
+        "sh",
+        "-c",
+        script,
+      ]);
+      await waitForText("sh has ended");
+      const [daemon, worker] = [readPid("spared.pid"), readPid("listed.pid")];
+      t.after(() => {
+        endIfRunning(daemon);
+      });
+      process.kill(-Number(child.pid), "SIGINT");
+      const { exitCode, stderr } = await child;
+      assert.deepEqual(
+        [exitCode, readProcessFile(worker, "cmdline"), readProcessFile(daemon, "cmdline")],
+        [0, "", "sleep\x00300\x00"],
+      );
+      assert.equal(
+        stderr.split("\n")[0],
+        `sh has ended, and the lock is held until its children have too: ${worker}. Ctrl-C ends them`,
+      );
+    },
+  );
 
-  it("is ended with its daemon if it still runs", async (t) => {
+  it("is ended with its daemon if it still runs", beforeRelease, async (t) => {
     const script = "setsid sleep 300 >/dev/null 2>&1 & echo $! > both.pid; echo runs; wait";
     const { child, waitForText } = await cluster.start(["lock", "both", "--", "sh", "-c", script]);
     await waitForText("runs");
@@ -281,15 +295,26 @@ describe("the program of lock", { concurrency: 3 }, () => {
     assert.deepEqual([(await child).exitCode, (await next.child).stdout], [143, "0"]);
   });
 
-  it("has its remaining children ended by Ctrl-C, and keeps its exit code", async () => {
-    const script = "sleep 300 >/dev/null 2>&1 & echo $! > rest.pid; exit 7";
-    const { child, waitForText } = await cluster.start(["lock", "rest", "--", "sh", "-c", script]);
-    await waitForText("sh has ended");
-    process.kill(-Number(child.pid), "SIGINT");
-    const { exitCode } = await child;
-    const rest = readProcessFile(readPid("rest.pid"), "cmdline");
-    assert.deepEqual([exitCode, rest, await readKey("rest")], [7, "", ""]);
-  });
+  it(
+    "has its remaining children ended by Ctrl-C, and keeps its exit code",
+    beforeRelease,
+    async () => {
+      const script = "sleep 300 >/dev/null 2>&1 & echo $! > rest.pid; exit 7";
+      const { child, waitForText } = await cluster.start([
+        "lock",
+        "rest",
+        "--",
+        "sh",
+        "-c",
+        script,
+      ]);
+      await waitForText("sh has ended");
+      process.kill(-Number(child.pid), "SIGINT");
+      const { exitCode } = await child;
+      const rest = readProcessFile(readPid("rest.pid"), "cmdline");
+      assert.deepEqual([exitCode, rest, await readKey("rest")], [7, "", ""]);
+    },
+  );
 
   it("may clean up after Ctrl-C, under its lock, and its children are ended then", async () => {
     const script = `trap 'until [ -e clean ]; do sleep 0.1; done; exit 4' INT
@@ -311,7 +336,7 @@ describe("the program of lock", { concurrency: 3 }, () => {
     }
   });
 
-  it("unlocks at once when it cannot be started", async () => {
+  it("unlocks at once when it cannot be started", beforeRelease, async () => {
     for (const [file, code] of [
       ["./missing", "ENOENT"],
       ["./job/x", "ENOTDIR"],
@@ -325,24 +350,28 @@ describe("the program of lock", { concurrency: 3 }, () => {
     }
   });
 
-  it("says when it raises --ttl, and does not run with one that is no number", async () => {
-    const lock = async (ttl: string) =>
-      (await cluster.start(["lock", "--ttl", ttl, "ttl", "echo", "ran"])).child;
-    const [short, long, bad] = [await lock("2"), await lock("40"), await lock("soon")];
-    assert.deepEqual(
-      [short.stderr, short.stdout, long.stderr, long.stdout, bad.failed, bad.stdout],
-      [
-        "using --ttl=40, not 2: a lock's lease needs at least 40 s, so that its program can be ended before it expires",
-        "ran",
-        "",
-        "ran",
-        true,
-        "",
-      ],
-    );
-  });
+  it(
+    "says when it raises --ttl, and does not run with one that is no number",
+    beforeRelease,
+    async () => {
+      const lock = async (ttl: string) =>
+        (await cluster.start(["lock", "--ttl", ttl, "ttl", "echo", "ran"])).child;
+      const [short, long, bad] = [await lock("2"), await lock("40"), await lock("soon")];
+      assert.deepEqual(
+        [short.stderr, short.stdout, long.stderr, long.stdout, bad.failed, bad.stdout],
+        [
+          "using --ttl=40, not 2: a lock's lease needs at least 40 s, so that its program can be ended before it expires",
+          "ran",
+          "",
+          "ran",
+          true,
+          "",
+        ],
+      );
+    },
+  );
 
-  it("gets Ctrl-C from the terminal, and unlocks at once", async () => {
+  it("gets Ctrl-C from the terminal, and unlocks at once", beforeRelease, async () => {
     const program = ["sh", "-c", "echo runs; exec sleep 300"];
     const { child, waitForText } = await cluster.start(["lock", "ctrlC", "--", ...program]);
     await waitForText("runs");

@@ -13,6 +13,7 @@ import { allocateAddress } from "../../support/etcd/addresses.ts";
 import { Ends, type Side } from "../../support/etcd/moveEnds.ts";
 import { buildStateWithOutputs, outputs } from "../../support/operatorStack.ts";
 import { until } from "../../support/poll.ts";
+import { beforeRelease } from "../../support/repetitions.ts";
 import { shippedCommand } from "../../support/shippedCommand.ts";
 
 const addresses = { plain: allocateAddress(), ours: allocateAddress() };
@@ -263,9 +264,36 @@ const table: readonly (readonly [string, number, Setup?])[] = [
   ["help put", 0],
 ];
 
+/** The lines of the table that `make test` runs. They build on no other line. */
+const mainLines = [
+  "put café 'two words'",
+  "-w json p binary",
+  "get '' --prefix",
+  "get a --rev 99",
+  "del café --prev-kv",
+  "txn",
+  "put --prev-kv binary '{'",
+  "watch t --rev=1 -- sh -c 'echo ran $ETCD_WATCH_VALUE | tee watched'",
+  "lock l -- sh -c 'echo $ETCD_LOCK_KEY | tee locked; exit 7'",
+  "elect e me",
+  "snapshot --command-timeout 90s save --dial-timeout=90s b.db",
+  "member list",
+  "role add reader",
+  "role grant-permission reader read t",
+  "user add root --interactive=false",
+  "user passwd root --interactive=false",
+  "user add app --no-password",
+  "user grant-role app reader",
+  "auth enable",
+  "get t",
+  "get t --cert ../app.crt --key=../app.key",
+  "put by root --user root",
+  "--user root --password pw auth disable",
+];
+
 describe("etcdctl and ours", () => {
   for (const [line, code, setup = {}] of table) {
-    it(line, async () => {
+    it(line, mainLines.includes(line) ? {} : beforeRelease, async () => {
       const [wanted, got] = await Promise.all([run(plain, line, setup), run(ours, line, setup)]);
       assert.equal(wanted.code, code, wanted.stderr);
       assert.deepEqual(got, { ...wanted, stderr: wanted.stderr + (setup.warning ?? "") });

@@ -15,6 +15,7 @@ import {
   sourceVersions,
   type Side,
 } from "../../support/etcd/moveEnds.ts";
+import { allRepetitions } from "../../support/repetitions.ts";
 
 const ends = new Ends();
 after(async () => ends.end());
@@ -144,7 +145,8 @@ describe("random keys, values and leases", () => {
           ended: 0,
         });
       });
-      const [seed, numRuns] = [Number(process.env["SEED"] || 1), Number(process.env["MOVES"] || 8)];
+      const seed = Number(process.env["SEED"] || 1);
+      const numRuns = Number(process.env["MOVES"] || (allRepetitions ? 8 : 3));
       await fc.assert(property, { seed, numRuns, endOnFailure: true });
     });
   }

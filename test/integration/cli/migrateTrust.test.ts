@@ -17,6 +17,7 @@ import {
 import { scaleDeadline } from "../../support/deadline.ts";
 import { allocateAddress } from "../../support/etcd/addresses.ts";
 import { Ends, type Side } from "../../support/etcd/moveEnds.ts";
+import { beforeRelease } from "../../support/repetitions.ts";
 
 const ends = new Ends();
 afterEach(async () => ends.stop());
@@ -122,7 +123,8 @@ for (const [what, served, variables, refusal] of [
     notTrusted,
   ],
 ] as const) {
-  it(`etcdctl and a move both ${refusal ? "refuse" : "accept"} ${what}`, async () => {
+  const testOptions = refusal !== undefined || what === "an intermediate CA" ? {} : beforeRelease;
+  it(`etcdctl and a move both ${refusal ? "refuse" : "accept"} ${what}`, testOptions, async () => {
     const [own, ...chain] = served;
     const { processes } = await serveCertificate(own, ...chain);
     const options = { env: { ...variables, ETCDCTL_USER: "root:secret" }, reject: false };

@@ -5,6 +5,7 @@ import { after, test } from "node:test";
 import { scaleDeadline } from "../../support/deadline.ts";
 import { bytes, startArchivedCluster, prefixRange } from "../../support/etcd/archivedCluster.ts";
 import { until } from "../../support/poll.ts";
+import { beforeRelease } from "../../support/repetitions.ts";
 
 const cluster = await startArchivedCluster();
 after(async () => cluster.stop());
@@ -115,42 +116,50 @@ test("--only-missing brings back deleted keys, and touches nothing else", async 
   assert.deepEqual(await stored("/m/"), ["/m/added=new", "/m/deleted=old", "/m/rewritten=new"]);
 });
 
-test("after Ctrl-C it says what is left, how to finish, and how to undo both runs", async () => {
-  const revision = await cluster.revision();
-  await fill("/c/", 250);
-  const whole = await stored("/c/");
-  const pressCtrlC = `const write = process.stderr.write.bind(process.stderr);
+test(
+  "after Ctrl-C it says what is left, how to finish, and how to undo both runs",
+  beforeRelease,
+  async () => {
+    const revision = await cluster.revision();
+    await fill("/c/", 250);
+    const whole = await stored("/c/");
+    const pressCtrlC = `const write = process.stderr.write.bind(process.stderr);
     process.stderr.write = (text) => {
       if (text.startsWith("to undo this")) process.kill(process.pid, "SIGINT");
       return write(text);
     };`;
-  const { stdout, stderr, exitCode } = await revert("/c/", revision, confirmed, pressCtrlC);
-  // If the signal and etcd's first answer arrive together, Node handles the signal last, and a
-  // second transaction of 100 keys has begun.
-  const count = Number(/\nreverted (100|200) of 250 keys$/.exec(stdout)?.[1]);
-  assert.ok(stdout.includes(`\nnot reverted yet: ${250 - count}\n  /c/0${count}\n`), stdout);
-  assert.deepEqual([exitCode, await stored("/c/")], [130, whole.slice(count)]);
-  await runSuggestion(stderr, "interrupted. To finish");
-  assert.deepEqual(await stored("/c/"), []);
-  await runSuggestion(stderr, "also after a second run");
-  assert.deepEqual(await stored("/c/"), whole);
-});
+    const { stdout, stderr, exitCode } = await revert("/c/", revision, confirmed, pressCtrlC);
+    // If the signal and etcd's first answer arrive together, Node handles the signal last, and a
+    // second transaction of 100 keys has begun.
+    const count = Number(/\nreverted (100|200) of 250 keys$/.exec(stdout)?.[1]);
+    assert.ok(stdout.includes(`\nnot reverted yet: ${250 - count}\n  /c/0${count}\n`), stdout);
+    assert.deepEqual([exitCode, await stored("/c/")], [130, whole.slice(count)]);
+    await runSuggestion(stderr, "interrupted. To finish");
+    assert.deepEqual(await stored("/c/"), []);
+    await runSuggestion(stderr, "also after a second run");
+    assert.deepEqual(await stored("/c/"), whole);
+  },
+);
 
-test("a value just below the request limit is listed, and the other keys are reverted", async () => {
-  await cluster.put("/v/a", "1");
-  await cluster.put("/v/big", "A".repeat(1.5 * 2 ** 20 - 48));
-  const revision = await cluster.put("/v/z", "1");
-  const removal = await revert("/v/", revision - 3, []);
-  assert.match(
-    removal.stderr,
-    /cannot undo this one, because it removes a value that is too close/,
-  );
-  await cluster.client.kv.deleteRange(prefixRange("/v/"));
-  const { stdout, stderr, exitCode } = await revert("/v/", revision);
-  assert.match(stdout, /exceed maxRequestMiB: 1\n {2}\/v\/big\nreverted 2 of 3 keys$/);
-  assert.match(stderr, /raise the setting maxRequestMiB\. To finish: etcd-cluster revert/);
-  assert.deepEqual([exitCode, await stored("/v/")], [1, ["/v/a=1", "/v/z=1"]]);
-});
+test(
+  "a value just below the request limit is listed, and the other keys are reverted",
+  beforeRelease,
+  async () => {
+    await cluster.put("/v/a", "1");
+    await cluster.put("/v/big", "A".repeat(1.5 * 2 ** 20 - 48));
+    const revision = await cluster.put("/v/z", "1");
+    const removal = await revert("/v/", revision - 3, []);
+    assert.match(
+      removal.stderr,
+      /cannot undo this one, because it removes a value that is too close/,
+    );
+    await cluster.client.kv.deleteRange(prefixRange("/v/"));
+    const { stdout, stderr, exitCode } = await revert("/v/", revision);
+    assert.match(stdout, /exceed maxRequestMiB: 1\n {2}\/v\/big\nreverted 2 of 3 keys$/);
+    assert.match(stderr, /raise the setting maxRequestMiB\. To finish: etcd-cluster revert/);
+    assert.deepEqual([exitCode, await stored("/v/")], [1, ["/v/a=1", "/v/z=1"]]);
+  },
+);
 
 test("an expired lease is shown as expired, with and without access control", async () => {
   const revokeLease = async (key: string): Promise<void> => {

@@ -11,6 +11,7 @@ import { scaleDeadline } from "../../support/deadline.ts";
 import { bytes, startArchivedCluster, prefixRange } from "../../support/etcd/archivedCluster.ts";
 import { allMinors } from "../../support/etcd/etcdPrograms.ts";
 import { until } from "../../support/poll.ts";
+import { beforeRelease } from "../../support/repetitions.ts";
 
 const seed = Number(process.env["SEED"] || 1);
 /** etcd 3.7 is the first version that refuses a transaction in a replay too. */
@@ -164,7 +165,8 @@ for (const [round, title] of ["in a new cluster", "after a restore"].entries()) 
     assert.deepEqual(causes, new Set([undefined, "leaseExpired", "leaseRevoked"]));
   });
 
-  test(`${title}, get equals etcd's read at that revision`, async () => {
+  const options = round > 0 ? {} : beforeRelease;
+  test(`${title}, get equals etcd's read at that revision`, options, async () => {
     for (const [prefix, revision] of [
       ["", round > 0 ? start : pickRevision(0)],
       [round > 0 ? "" : "/app/", pickRevision(1)],
@@ -217,7 +219,7 @@ for (const [round, title] of ["in a new cluster", "after a restore"].entries()) 
 }
 
 for (const version of ["3.5.36", "3.6.17"] as const) {
-  const skip = version === "3.5.36" && !allMinors && "in make test-etcd";
+  const skip = version === "3.5.36" && !allMinors ? "in make test-etcd" : beforeRelease.skip;
   test(`on ${version}, the first refused put is detected`, { skip }, async (t) => {
     const older = await startArchivedCluster(version);
     t.after(async () => older.stop());

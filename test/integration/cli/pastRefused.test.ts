@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { after, describe, test } from "node:test";
 import { defaultEtcdVersion } from "../../../components/contract/limits/etcdVersions.ts";
 import { bytes, startArchivedCluster } from "../../support/etcd/archivedCluster.ts";
+import { beforeRelease } from "../../support/repetitions.ts";
 
 type Cluster = Awaited<ReturnType<typeof startArchivedCluster>>;
 
@@ -41,7 +42,8 @@ describe("etcd 3.6, whose replay applies the transaction", async () => {
   after(async () => cluster.stop());
 
   for (const evidence of ["log", "live cluster", "next backup"]) {
-    test(`the ${evidence} shows that the replay differs`, async () => {
+    const options = evidence === "log" ? {} : beforeRelease;
+    test(`the ${evidence} shows that the replay differs`, options, async () => {
       const prefix = `/${evidence}/`;
       const good = await cluster.put(`${prefix}key`, "good");
       await cluster.client.kv.compact({ revision: good });
@@ -118,7 +120,7 @@ describe("etcd 3.6, whose replay applies the transaction", async () => {
     assert.match(lines.join("\n"), /WARNING: .* this restore point is not fully checked/);
   });
 
-  test("no difference is reported while clients write without a pause", async () => {
+  test("no difference is reported while clients write without a pause", beforeRelease, async () => {
     cluster.uploader.storesReadings = true;
     cluster.hasLiveReading = true;
     await cluster.uploaded();

@@ -8,6 +8,7 @@ import type { KeyHistoryEntry } from "../../../components/contract/api/pastKeys.
 import { describeRestorePoint } from "../../../scripts/cli/recovery/restorePoint.ts";
 import { putBackupFile } from "../../support/agent/archiveSupport.ts";
 import { startArchivedCluster } from "../../support/etcd/archivedCluster.ts";
+import { allRepetitions } from "../../support/repetitions.ts";
 
 const cluster = await startArchivedCluster();
 after(async () => cluster.stop());
@@ -37,9 +38,10 @@ async function listChanges(...args: string[]): Promise<KeyHistoryEntry[]> {
 
 test("a write during a pause of the upload has a range, and --at inside it warns", async () => {
   await cluster.put("/a/key", "old");
+  // With 14, the late upload takes several objects, and more than is read ahead otherwise.
+  const fillers = allRepetitions ? 14 : 2;
   const { sent, revision, at } = await whileUploadPauses(async () => {
-    // The late upload takes several objects, and more than is read ahead otherwise.
-    for (let n = 0; n < 14; n += 1) await cluster.put("/filler", "x".repeat(2 ** 20));
+    for (let n = 0; n < fillers; n += 1) await cluster.put("/filler", "x".repeat(2 ** 20));
     const write = { sent: Date.now(), revision: await cluster.put("/a/key", "good") };
     await sleep(delayMs);
     const time = Date.now();
@@ -59,7 +61,10 @@ test("a write during a pause of the upload has a range, and --at inside it warns
   const revert = await cluster.run(["revert", "--prefix", "/a/", "--at", iso(at)]);
   assert.ok(revert.stdout.includes(warning), revert.stdout);
   const plan = describeRestorePoint(await cluster.findRestorePoint({ at }), String(at));
-  assert.match(plan, new RegExp(`WARNING: --at lies inside the time of revision ${revision - 14}`));
+  assert.match(
+    plan,
+    new RegExp(`WARNING: --at lies inside the time of revision ${revision - fillers}`),
+  );
   assert.match(plan, /^lost: .* keys, the first no later than \S+Z$/m);
   const later = await cluster.run(["get", "--prefix", "/a/", "--at", iso(change.at)]);
   assert.deepEqual([later.stdout, later.stderr.includes("WARNING")], ["/a/key\ngood", false]);

@@ -5,6 +5,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, beforeEach, test } from "node:test";
 import { bytes, prefixRange, startArchivedCluster } from "../../support/etcd/archivedCluster.ts";
+import { beforeRelease } from "../../support/repetitions.ts";
 
 const cluster = await startArchivedCluster();
 after(async () => cluster.stop());
@@ -100,7 +101,8 @@ for (const [prefix, act, reason, keys] of [
   ["/del/", () => cluster.client.delete().key("/del/000"), "a client has changed 1 key", 199],
   ["/all/", () => cluster.client.delete().prefix("/all/"), "a client has changed 200 keys", 0],
 ] as const) {
-  test(`the same words are refused after a client's change: ${prefix}`, async () => {
+  const options = prefix === "/del/" ? {} : beforeRelease;
+  test(`the same words are refused after a client's change: ${prefix}`, options, async () => {
     const { good, bad } = await interruptRevert(prefix);
     await act();
     const { exitCode, stderr } = await revert(`--prefix ${prefix} --at 1h`, bad + hourMs);
@@ -172,7 +174,7 @@ test("a note that cannot be read or stored refuses a relative time only", async 
   assert.deepEqual([exitCode, await countKeys("/d/")], [0, 250]);
 });
 
-test("a time that the member refuses leaves no note open", async () => {
+test("a time that the member refuses leaves no note open", beforeRelease, async () => {
   const { exitCode } = await revert("--prefix /e/ --at 1w");
   assert.deepEqual([exitCode, listOpenNotes()], [1, []]);
 });
@@ -186,7 +188,7 @@ test("the same words are refused after a compaction, as a restore makes one", as
   assert.deepEqual([exitCode, await countKeys("/f/")], [1, 200]);
 });
 
-test("a revert whose tunnel fails starts no replay", async (t) => {
+test("a revert whose tunnel fails starts no replay", beforeRelease, async (t) => {
   const replaceText = (name: string, text: string, replacement: string): void => {
     const path = join(cluster.etcd.folder, name);
     const before = readFileSync(path, "utf8");
@@ -203,17 +205,21 @@ test("a revert whose tunnel fails starts no replay", async (t) => {
   assert.deepEqual([exitCode, cluster.backupReads], [1, backupReads]);
 });
 
-test("a failed command does not wait for its other work, only for its output", async () => {
-  const outputBytes = 4 * 2 ** 20;
-  const preload = `
+test(
+  "a failed command does not wait for its other work, only for its output",
+  beforeRelease,
+  async () => {
+    const outputBytes = 4 * 2 ** 20;
+    const preload = `
     setTimeout(() => process.exit(99), 60_000);
     const write = process.stderr.write.bind(process.stderr);
     process.stderr.write = (text, ...rest) => {
       if (text.startsWith("etcd-cluster:")) process.stdout.write("x".repeat(${outputBytes}));
       return write(text, ...rest);
     };`;
-  const args = ["revert", "--prefix", "/failed/", "--before-revision", 10 ** 9];
-  const { exitCode, stdout, stderr } = await cluster.run(args, preload);
-  assert.match(stderr, /etcd-cluster: m1: .*the log in the bucket ends with revision/);
-  assert.deepEqual([exitCode, stdout.length], [1, outputBytes]);
-});
+    const args = ["revert", "--prefix", "/failed/", "--before-revision", 10 ** 9];
+    const { exitCode, stdout, stderr } = await cluster.run(args, preload);
+    assert.match(stderr, /etcd-cluster: m1: .*the log in the bucket ends with revision/);
+    assert.deepEqual([exitCode, stdout.length], [1, outputBytes]);
+  },
+);

@@ -13,6 +13,7 @@ import { startSshd } from "../../support/lab/providerSshd.ts";
 import { description } from "../../support/operatorStack.ts";
 import { waitFor } from "../../support/poll.ts";
 import { reservePort } from "../../support/ports.ts";
+import { beforeRelease } from "../../support/repetitions.ts";
 import { staging, startShell } from "../../unit/cli/twoAccounts.ts";
 import { shippedCommand } from "../../support/shippedCommand.ts";
 
@@ -103,7 +104,8 @@ for (const [line, code] of [
   ["etcdctl get a", 1],
   ["ssh m1 true", 255],
 ] as const) {
-  test(`a locked key: ${line} tries one login, and names ssh-add`, async () => {
+  const options = line === "status" ? {} : beforeRelease;
+  test(`a locked key: ${line} tries one login, and names ssh-add`, options, async () => {
     const { exitCode, text } = await runAsAda("locked", line);
     assert.deepEqual([exitCode, countSshCalls()], [code, 1], text);
     assert.match(text, /your SSH key was refused: .* `ssh-add`/);
@@ -112,7 +114,7 @@ for (const [line, code] of [
 }
 
 for (const line of ["status --watch", "etcdctl get a"]) {
-  test(`a locked key and no bastion: ${line} tries each member once`, async () => {
+  test(`a locked key and no bastion: ${line} tries each member once`, beforeRelease, async () => {
     publish({ bastionHost: "", bastionHostKey: "", bastionLogin: undefined });
     const { exitCode, text } = await runAsAda("locked", line);
     assert.deepEqual([exitCode, countSshCalls()], [1, 2], text);
@@ -127,7 +129,8 @@ for (const [name, key, mode, cause] of [
   ["windows", modernKey.replaceAll("\n", "\r\n"), 0o600, "error in libcrypto"],
   ["unterminated", modernKey.trimEnd(), 0o600, "error in libcrypto"],
 ] as const) {
-  test(`a key file that is ${name} is not called the wrong key`, async () => {
+  const options = name === "public" ? {} : beforeRelease;
+  test(`a key file that is ${name} is not called the wrong key`, options, async () => {
     writeFileSync(file(name), key);
     chmodSync(file(name), mode);
     const { exitCode, text } = await runAsAda(name, "history");

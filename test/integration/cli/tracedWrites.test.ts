@@ -6,6 +6,7 @@ import { after, test } from "node:test";
 import type { ClusterEvent } from "../../../components/contract/stored/events.ts";
 import { findEncodedForms } from "../../support/encodings.ts";
 import { startArchivedCluster } from "../../support/etcd/archivedCluster.ts";
+import { beforeRelease } from "../../support/repetitions.ts";
 
 const cluster = await startArchivedCluster();
 after(async () => cluster.stop());
@@ -45,28 +46,32 @@ function readLastEvent(): ClusterEvent {
   return event;
 }
 
-test("two people and a busy client of the same etcd user are told apart", async () => {
-  const stop = new AbortController();
-  const others = new Set<number>();
-  const writing = (async () => {
-    while (!stop.signal.aborted) others.add(await cluster.put("/busy/k", "same"));
-  })();
-  const written = await Promise.all(
-    ["ada", "bob", "ada", "bob"].map(async (host) => {
-      const { stdout } = await runOn(host, "etcdctl put /busy/k same -w json");
-      const { header } = JSON.parse(stdout) as { header: { revision: number } };
-      return [header.revision, namePerson(host)] as const;
-    }),
-  ).finally(() => {
-    stop.abort();
-  });
-  await writing;
-  const expected = [...written, ...[...others].map((revision) => [revision, null] as const)];
-  assert.deepEqual(
-    (await listPeople("/busy/")).map(({ revision, person }) => [revision, person]),
-    expected.sort(([a], [b]) => a - b),
-  );
-});
+test(
+  "two people and a busy client of the same etcd user are told apart",
+  beforeRelease,
+  async () => {
+    const stop = new AbortController();
+    const others = new Set<number>();
+    const writing = (async () => {
+      while (!stop.signal.aborted) others.add(await cluster.put("/busy/k", "same"));
+    })();
+    const written = await Promise.all(
+      ["ada", "bob", "ada", "bob"].map(async (host) => {
+        const { stdout } = await runOn(host, "etcdctl put /busy/k same -w json");
+        const { header } = JSON.parse(stdout) as { header: { revision: number } };
+        return [header.revision, namePerson(host)] as const;
+      }),
+    ).finally(() => {
+      stop.abort();
+    });
+    await writing;
+    const expected = [...written, ...[...others].map((revision) => [revision, null] as const)];
+    assert.deepEqual(
+      (await listPeople("/busy/")).map(({ revision, person }) => [revision, person]),
+      expected.sort(([a], [b]) => a - b),
+    );
+  },
+);
 
 test("each kind of write is traced, and a client's has no person", async () => {
   await runOn("ada", "etcdctl put /w/a", "from input");
@@ -106,7 +111,7 @@ test("a command that writes nothing does not claim the revision before it", asyn
   }
 });
 
-test("a revert records each of its revisions", async () => {
+test("a revert records each of its revisions", beforeRelease, async () => {
   const first = await cluster.put("/r/0", "1");
   for (let at = 1; at <= 100; at += 1) await cluster.put(`/r/${at}`, "1");
   await cluster.uploaded();
@@ -143,14 +148,18 @@ test("an event has the verb and the revision, and nothing else that was typed", 
   assert.deepEqual(findEncodedForms(readEventObjects().join("\n"), mark), []);
 });
 
-test("without the events, history still lists the changes, and says why it names no one", async (t) => {
-  const { refuse } = cluster.s3;
-  cluster.s3.refuse = (key) => key.startsWith("events/");
-  t.after(() => (cluster.s3.refuse = refuse));
-  const { stdout, stderr } = await runOn("any", "history --key /w/b");
-  assert.match(stdout, /\n\d+ +\S+ +operator \(person unknown\) +put +\/w\/b$/);
-  assert.match(stderr, /^people may be missing or wrong: .*SlowDown/m);
-});
+test(
+  "without the events, history still lists the changes, and says why it names no one",
+  beforeRelease,
+  async (t) => {
+    const { refuse } = cluster.s3;
+    cluster.s3.refuse = (key) => key.startsWith("events/");
+    t.after(() => (cluster.s3.refuse = refuse));
+    const { stdout, stderr } = await runOn("any", "history --key /w/b");
+    assert.match(stdout, /\n\d+ +\S+ +operator \(person unknown\) +put +\/w\/b$/);
+    assert.match(stderr, /^people may be missing or wrong: .*SlowDown/m);
+  },
+);
 
 test("a write is recorded although the reader of its output has gone", async () => {
   const revision = await cluster.put("/piped/k", "1");

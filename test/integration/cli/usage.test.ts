@@ -7,6 +7,7 @@ import { after, test } from "node:test";
 import fc from "fast-check";
 import { UpkeepCluster } from "../../support/agent/upkeepCluster.ts";
 import { connectToFirstMember, runUsage } from "../../support/agent/usageCommand.ts";
+import { beforeRelease } from "../../support/repetitions.ts";
 
 const seed = Number(process.env["SEED"] || 1);
 const cluster = new UpkeepCluster(1, 2 ** 26);
@@ -156,19 +157,23 @@ At revision 5. OLD revisions and WRITES are those since the start.`,
   assert.match(stderr, /--depth two: expected a whole number from 0 to 9/);
 });
 
-test(`the sums are etcdctl's, before and after a compaction (SEED=${seed})`, async () => {
-  await runWorkload(0);
-  await assertUsage(0, [["", 2]]);
-  // Compact at a deletion, whose tombstones etcd keeps.
-  const { header } = await client.kv.deleteRange(under("/jobs"));
-  await cluster.etcdctl("m1", "compact", "--physical", header.revision);
-  await runWorkload(1);
-  await assertUsage(Number(header.revision), [
-    ["", 1],
-    ["/app", 3],
-    ["/café/", 1],
-  ]);
-});
+test(
+  `the sums are etcdctl's, before and after a compaction (SEED=${seed})`,
+  beforeRelease,
+  async () => {
+    await runWorkload(0);
+    await assertUsage(0, [["", 2]]);
+    // Compact at a deletion, whose tombstones etcd keeps.
+    const { header } = await client.kv.deleteRange(under("/jobs"));
+    await cluster.etcdctl("m1", "compact", "--physical", header.revision);
+    await runWorkload(1);
+    await assertUsage(Number(header.revision), [
+      ["", 1],
+      ["/app", 3],
+      ["/café/", 1],
+    ]);
+  },
+);
 
 test("leases are counted, although no key has them", async () => {
   const ids = Array.from({ length: 512 }, (_, at) => 1000 + at);

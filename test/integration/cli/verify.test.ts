@@ -7,6 +7,7 @@ import { after, test } from "node:test";
 import { UpkeepCluster } from "../../support/agent/upkeepCluster.ts";
 import { buildStateWithOutputs, hostKey, outputs } from "../../support/operatorStack.ts";
 import { callCli } from "../../support/inProcess/programs.ts";
+import { beforeRelease } from "../../support/repetitions.ts";
 
 const cluster = new UpkeepCluster(3, 2 ** 26);
 await cluster.start();
@@ -75,7 +76,7 @@ test("each member of a healthy cluster hashes its keys once", async () => {
   assert.deepEqual(await runVerify(120), { exitCode: 0, failures: noFailures, hashes: [1, 1, 1] });
 });
 
-test("agents that cannot leave the hashes out all compare them", async () => {
+test("agents that cannot leave the hashes out all compare them", beforeRelease, async () => {
   assert.deepEqual(await runVerify(120, { OLDER_AGENTS: "yes" }), {
     exitCode: 0,
     failures: noFailures,
@@ -102,7 +103,7 @@ test("no member is verified while one has a wrong value, even if the first is no
   assert.deepEqual([withoutFirst.exitCode, withoutFirst.failures.slice(1)], [3, others]);
 });
 
-test("the others get no more time once the first has used it up", async () => {
+test("the others get no more time once the first has used it up", beforeRelease, async () => {
   await runVerify(3);
   const calls = readFileSync(callsFile, "utf8").split("\n");
   assert.deepEqual(

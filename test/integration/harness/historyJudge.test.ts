@@ -9,6 +9,7 @@ import { commitAllWalEntries } from "../../support/agent/committedWal.ts";
 import { UpkeepCluster } from "../../support/agent/upkeepCluster.ts";
 import { scaleDeadline } from "../../support/deadline.ts";
 import { eventually, until } from "../../support/poll.ts";
+import { beforeRelease } from "../../support/repetitions.ts";
 
 /** Waits until the judge's clients have made so many more revisions. */
 async function awaitWrites(cluster: UpkeepCluster, name: string, count: number): Promise<void> {
@@ -43,7 +44,9 @@ async function judged(context: TestContext, members?: readonly string[]) {
   return { cluster, judge, leader };
 }
 
-describe("etcd's own validators", { timeout: scaleDeadline(600_000), concurrency: true }, () => {
+const options = { timeout: scaleDeadline(600_000), concurrency: true, ...beforeRelease };
+
+describe("etcd's own validators", options, () => {
   it("find nothing wrong while the leader is killed, and one falsified answer", async (context) => {
     const { cluster, judge, leader } = await judged(context, ["m1", "m2", "m3"]);
     await cluster.kill(leader);

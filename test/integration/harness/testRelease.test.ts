@@ -10,6 +10,7 @@ import { releaseRows } from "../../../scripts/build/testRunner/releaseRows.ts";
 import { readTestSuites } from "../../../scripts/build/testRunner/suites.ts";
 import { buildLabTestSteps } from "../../../scripts/build/testRunner/testSuites.ts";
 import { repository, source } from "../../e2e/lab/support.ts";
+import { beforeRelease } from "../../support/repetitions.ts";
 
 const fakeSuites = `
 echo "ran $1 $ROLL$FAULT$EXAMPLE$RUNS$ROLL_KEEP$SIZE_PERCENT$SCENARIO$SEED$UPDATE_GOLDEN$MAKEFLAGS"
@@ -82,7 +83,7 @@ test("a row's SCENARIO is in the name of exactly one test", () => {
   assert.throws(() => buildLabTestSteps("test/e2e/aging", "expiry"), /no test in test.e2e/);
 });
 
-test("the caller's variables do not change the set", async () => {
+test("the caller's variables do not change the set", beforeRelease, async () => {
   const { ran } = await runRelease();
   assert.ok(ran.includes("examples patroni"));
   rmSync(join(folder, "coverage"), { recursive: true });
@@ -99,7 +100,7 @@ test("the caller's variables do not change the set", async () => {
   assert.deepEqual(other.ran, ran);
 });
 
-test("a failed row stops no other, and stays failed", async () => {
+test("a failed row stops no other, and stays failed", beforeRelease, async () => {
   for (const { stdout, exitCode } of [
     await runRelease({ IN_FAULTS: "exit 1" }),
     await runRelease(),
@@ -110,16 +111,20 @@ test("a failed row stops no other, and stays failed", async () => {
   }
 });
 
-test("after Ctrl-C it continues with the interrupted row, in a new lab", async () => {
-  const first = await runRelease({ IN_FAULTS: "kill -INT 0" });
-  assert.deepEqual([first.exitCode, first.ran.length], [1, 3]);
-  assert.match(first.stdout, /^Interrupted[^]*^make test-faults \S+ +not run$/m);
-  const second = await runRelease();
-  assert.deepEqual([second.exitCode, second.ran.length], [0, rowCount - 2]);
-  assert.match(second.stdout, /^lab removed\nran faults/m);
-});
+test(
+  "after Ctrl-C it continues with the interrupted row, in a new lab",
+  beforeRelease,
+  async () => {
+    const first = await runRelease({ IN_FAULTS: "kill -INT 0" });
+    assert.deepEqual([first.exitCode, first.ran.length], [1, 3]);
+    assert.match(first.stdout, /^Interrupted[^]*^make test-faults \S+ +not run$/m);
+    const second = await runRelease();
+    assert.deepEqual([second.exitCode, second.ran.length], [0, rowCount - 2]);
+    assert.match(second.stdout, /^lab removed\nran faults/m);
+  },
+);
 
-test("another commit or working tree reuses no result", async () => {
+test("another commit or working tree reuses no result", beforeRelease, async () => {
   await runRelease();
   await commitAll();
   assert.equal((await runRelease()).ran.length, rowCount);
@@ -131,7 +136,7 @@ test("another commit or working tree reuses no result", async () => {
   }
 });
 
-test("a row during which the working tree changes does not count", async () => {
+test("a row during which the working tree changes does not count", beforeRelease, async () => {
   const { stdout, exitCode } = await runRelease({ IN_FAULTS: "echo edit >tracked" });
   assert.equal(exitCode, 1);
   assert.match(stdout, /working tree has changed[^]*\n2 passed, 0 failed$/);

@@ -20,6 +20,7 @@ import { after, before, test } from "node:test";
 import { execa } from "execa";
 import { repositoryRoot } from "../../../lab/toolchain/engine.ts";
 import { hasStaleAgent } from "../../../scripts/program/agentSources.ts";
+import { beforeRelease } from "../../support/repetitions.ts";
 
 const scratch = mkdtempSync(join(tmpdir(), "etcd-checkout-"));
 const [origin, clone] = [join(scratch, "origin"), join(scratch, "clone")];
@@ -90,7 +91,7 @@ test("git ignores every key and snapshot that a page's command writes, also in a
   assert.deepEqual(visible, []);
 });
 
-test("a checkout that has CRLF nevertheless builds the same agent", async () => {
+test("a checkout that has CRLF nevertheless builds the same agent", beforeRelease, async () => {
   symlinkSync(join(repositoryRoot, "node_modules"), join(clone, "node_modules"));
   const build = async (lineEnd: string): Promise<Buffer> => {
     for (const path of files.filter((each) => /^(scripts|components)\//.test(each))) {
@@ -120,9 +121,13 @@ test("an agent of other sources is noticed, and without its bundler the build sa
   assert.deepEqual([...seen, hasStaleAgent(origin)], [true, false, true]);
 });
 
-test("npm installs what builds the agent even with NODE_ENV=production", async () => {
-  const plan = ["ci", "--dry-run", "--ignore-scripts", "--offline", "--json"];
-  const env = { NODE_ENV: "production" };
-  rmSync(join(origin, "node_modules"), { force: true });
-  assert.match((await execa("npm", plan, { cwd: origin, env })).stdout, /"name": "esbuild"/);
-});
+test(
+  "npm installs what builds the agent even with NODE_ENV=production",
+  beforeRelease,
+  async () => {
+    const plan = ["ci", "--dry-run", "--ignore-scripts", "--offline", "--json"];
+    const env = { NODE_ENV: "production" };
+    rmSync(join(origin, "node_modules"), { force: true });
+    assert.match((await execa("npm", plan, { cwd: origin, env })).stdout, /"name": "esbuild"/);
+  },
+);

@@ -21,6 +21,7 @@ import { computeCacheKey, getCacheEntryPath } from "../../../lab/toolchain/cache
 import { pack, unpack } from "../../e2e/projects/harness/packed.ts";
 import { shown, template } from "../../e2e/projects/harness/project.ts";
 import { listLinkedFiles, readPage } from "../../support/markdown.ts";
+import { beforeRelease } from "../../support/repetitions.ts";
 import { listDeadLinks, listGitInstallFiles, listReachablePages } from "./contents.ts";
 import { listLicensedPackages, listPackagesInCode } from "./contents.ts";
 
@@ -219,15 +220,19 @@ describe("the packed component", () => {
     }
   });
 
-  test("in an installation from a git URL too, every relative link works, and the README leads to every page", () => {
-    const files = listGitInstallFiles(repository);
-    assert.deepEqual(listDeadLinks(repository, files), []);
-    const reached = listReachablePages(repository, files);
-    assert.deepEqual(
-      userPages.filter((page) => !reached.includes(page)),
-      [],
-    );
-  });
+  test(
+    "in an installation from a git URL too, every relative link works, and the README leads to every page",
+    beforeRelease,
+    () => {
+      const files = listGitInstallFiles(repository);
+      assert.deepEqual(listDeadLinks(repository, files), []);
+      const reached = listReachablePages(repository, files);
+      assert.deepEqual(
+        userPages.filter((page) => !reached.includes(page)),
+        [],
+      );
+    },
+  );
 
   test("it has the licence of every package in the agent and in the stack's program", () => {
     const agent = execFileSync("tar", ["-xzOf", join(own, "dist/agent.tar.gz")], {
@@ -254,7 +259,7 @@ describe("the packed component", () => {
     assert.deepEqual(lacking, []);
   });
 
-  test("npm would publish it without corrections", () => {
+  test("npm would publish it without corrections", beforeRelease, () => {
     const publish = [
       "publish",
       "--dry-run",
@@ -273,7 +278,7 @@ describe("the packed component", () => {
       assert.ok(paths.includes(file), file);
   });
 
-  test("publint and arethetypeswrong find nothing, and it has at most 3 MB", () => {
+  test("publint and arethetypeswrong find nothing, and it has at most 3 MB", beforeRelease, () => {
     for (const [tool = "", ...args] of [
       ["publint", "run", "--strict"],
       ["attw", "--no-color"],
@@ -320,33 +325,38 @@ describe("the packed component", () => {
     );
   });
 
-  test("a strict TypeScript project compiles with it", () => {
+  test("a strict TypeScript project compiles with it", beforeRelease, () => {
     writeFileSync(join(scratch, "consumer.ts"), consumer);
     writeFileSync(join(scratch, "tsconfig.json"), JSON.stringify({ compilerOptions: settings }));
     assertCompiles(scratch, join(modules, "typescript"));
   });
 
   for (const [name, compilerOptions] of Object.entries(projects)) {
-    test(`the READMEs' programs and the manual's unit test run in Pulumi's own template, ${name}`, () => {
-      const project = join(scratch, name);
-      mkdirSync(project);
-      const files = {
-        "index.ts": "README.md",
-        "component.ts": "components/README.md",
-        "index.test.ts": "docs/package.md",
-      };
-      for (const [file, page] of Object.entries(files)) {
-        writeFileSync(join(project, file), shown(page));
-      }
-      const settings = { compilerOptions, files: Object.keys(files) };
-      writeFileSync(join(project, "tsconfig.json"), JSON.stringify(settings));
-      assertCompiles(project, typescript5);
-      assert.deepEqual(nodeIn(project, "--no-warnings", shortTraces, "-e", start), {
-        status: 0,
-        said: "https://10.42.0.11:2379 https://10.42.0.12:2379 https://10.42.0.13:2379\n",
-      });
-      assertUnitTestPasses(project);
-    });
+    const options = name === "nodenext" ? {} : beforeRelease;
+    test(
+      `the READMEs' programs and the manual's unit test run in Pulumi's own template, ${name}`,
+      options,
+      () => {
+        const project = join(scratch, name);
+        mkdirSync(project);
+        const files = {
+          "index.ts": "README.md",
+          "component.ts": "components/README.md",
+          "index.test.ts": "docs/package.md",
+        };
+        for (const [file, page] of Object.entries(files)) {
+          writeFileSync(join(project, file), shown(page));
+        }
+        const settings = { compilerOptions, files: Object.keys(files) };
+        writeFileSync(join(project, "tsconfig.json"), JSON.stringify(settings));
+        assertCompiles(project, typescript5);
+        assert.deepEqual(nodeIn(project, "--no-warnings", shortTraces, "-e", start), {
+          status: 0,
+          said: "https://10.42.0.11:2379 https://10.42.0.12:2379 https://10.42.0.13:2379\n",
+        });
+        assertUnitTestPasses(project);
+      },
+    );
   }
 
   test("it is imported by CommonJS and by ES modules, and importing it does nothing", () => {
