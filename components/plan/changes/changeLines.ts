@@ -9,11 +9,14 @@ export const certificatePathPrefix = "the certificate of ";
 
 type Side = "from" | "to";
 
-/** The settings that share a line. `field` is what a setting's path has after the subject. */
+/** `field` is what a setting's path has after its client or operator. */
+type FieldSetting = ComparedSetting & { readonly field: string };
+
+/** The settings that share a line. */
 interface Subject {
   readonly kind: "client" | "operator" | "list" | "setting";
   readonly name: string;
-  readonly settings: (ComparedSetting & { readonly field: string })[];
+  readonly settings: FieldSetting[];
 }
 
 const namedPathPattern =
@@ -60,16 +63,25 @@ function formatFromTo({ path, from, to }: ComparedSetting): string {
   return `from ${formatValue(path, from)} to ${formatValue(path, to)}`;
 }
 
+/** Counts equal items apart, because all outputs have the same placeholder. */
+export function subtractItems(items: readonly string[], others: readonly string[]): string[] {
+  const left = [...items];
+  for (const other of others) {
+    if (left.includes(other)) left.splice(left.indexOf(other), 1);
+  }
+  return left;
+}
+
 function describeListChange(before: readonly string[], after: readonly string[]): string[] {
-  const added = after.filter((item) => !before.includes(item));
-  const dropped = before.filter((item) => !after.includes(item));
+  const [added, dropped] = [subtractItems(after, before), subtractItems(before, after)];
+  if (added.length + dropped.length === 0) return ["only the order changes"];
   return [
     ...(added.length > 0 ? [`adds ${added.join(", ")}`] : []),
     ...(dropped.length > 0 ? [`drops ${dropped.join(", ")}`] : []),
   ];
 }
 
-function listItems({ settings }: Subject, side: Side): string[] {
+function listItems(settings: readonly FieldSetting[], side: Side): string[] {
   return settings.flatMap((each) =>
     each[side] === undefined ? [] : formatValue(each.path, each[side]),
   );
@@ -81,7 +93,7 @@ function formatPrefix(prefix: string): string {
   return /^[\w/.:@~-]+$/.test(prefix) ? prefix : JSON.stringify(prefix);
 }
 
-function listPermissions({ settings }: Subject, side: Side): string[] {
+function listPermissions(settings: readonly FieldSetting[], side: Side): string[] {
   const values = new Map(settings.map((each) => [each.field, each[side]]));
   return [...values].flatMap(([field, prefix]) =>
     field.endsWith(".prefix") && prefix !== undefined
@@ -96,25 +108,44 @@ function describeRevocation(setting: ComparedSetting): string {
   return first === last ? `revokes key ${last}` : `revokes keys ${first} to ${last}`;
 }
 
-function describeClient(client: Subject): string[] {
-  const changed = client.settings.filter(hasChanged);
-  const certificate = changed.find(({ field }) => field === "certificate");
+function describeCertificate(settings: readonly FieldSetting[]): string[] {
+  const changed = settings.filter(hasChanged);
+  // The certificate's entry repeats its options, but a record of an older release lacks it.
+  const entry = changed.find(({ field }) => field === "certificate");
+  if (entry === undefined) return changed.map((each) => `${each.field} ${formatFromTo(each)}`);
+  if (entry.to === undefined) return ["no certificate"];
+  return [`certificate ${entry.from === undefined ? entry.to : formatFromTo(entry)}`];
+}
+
+/** An unchanged secret counts too, because a permission that changes is shown with its prefix. */
+function describeUnlessSecret(
+  what: string,
+  settings: readonly FieldSetting[],
+  describe: (settings: readonly FieldSetting[]) => string[],
+): string[] {
+  if (!settings.some(hasChanged)) return [];
+  return settings.some(({ isSecret }) => isSecret) ? [`secret ${what}`] : describe(settings);
+}
+
+function describeClient(settings: readonly FieldSetting[]): string[] {
+  const permissions = settings.filter(({ field }) => field.startsWith("["));
+  const revocations = settings.filter(({ field }) => field === "revokedClientKeys");
+  const others = settings.filter((each) => ![...permissions, ...revocations].includes(each));
   return [
-    ...describeListChange(listPermissions(client, "from"), listPermissions(client, "to")),
-    ...changed.flatMap((setting) => {
-      const { field, to } = setting;
-      if (field === "revokedClientKeys") return describeRevocation(setting);
-      if (setting === certificate) return to === undefined ? "no certificate" : `certificate ${to}`;
-      // The certificate's entry repeats its options.
-      return certificate || field.startsWith("[") ? [] : `${field} ${formatFromTo(setting)}`;
-    }),
+    ...describeUnlessSecret("permissions", permissions, (all) =>
+      describeListChange(listPermissions(all, "from"), listPermissions(all, "to")),
+    ),
+    ...describeUnlessSecret("revocations", revocations, (all) => all.map(describeRevocation)),
+    ...describeUnlessSecret("certificate options", others, describeCertificate),
   ];
 }
 
-function describeOperator({ settings }: Subject, sign: string): string[] {
-  return settings.filter(hasChanged).map((setting) => {
+function describeOperator(settings: readonly FieldSetting[], sign: string): string[] {
+  return settings.flatMap((setting) => {
     const { path, field, from, to } = setting;
-    return `${field} ${sign === "~" ? formatFromTo(setting) : formatValue(path, to ?? from)}`;
+    return describeUnlessSecret(field, [setting], () => [
+      `${field} ${sign === "~" ? formatFromTo(setting) : formatValue(path, to ?? from)}`,
+    ]);
   });
 }
 
@@ -127,26 +158,26 @@ function chooseSign({ kind, settings }: Subject): string {
   return exists("to") ? "+" : "-";
 }
 
-function listDetails(subject: Subject, sign: string): string[] {
-  switch (subject.kind) {
+function listDetails({ kind, settings }: Subject, sign: string): string[] {
+  switch (kind) {
     case "client":
-      return describeClient(subject);
+      return describeClient(settings);
     case "operator":
-      return describeOperator(subject, sign);
+      return describeOperator(settings, sign);
     case "list":
-      return describeListChange(listItems(subject, "from"), listItems(subject, "to"));
+      return describeUnlessSecret("values", settings, (all) =>
+        describeListChange(listItems(all, "from"), listItems(all, "to")),
+      );
     case "setting":
-      return subject.settings.map(formatFromTo);
+      return describeUnlessSecret("value", settings, (all) => all.map(formatFromTo));
   }
 }
 
 function formatLine(subject: Subject): string {
-  const { kind, name, settings } = subject;
+  const { kind, name } = subject;
   const sign = chooseSign(subject);
-  const title = `${sign} ${kind === "client" || kind === "operator" ? `${kind} ` : ""}${name}`;
-  // A permission that changes is shown with its prefix, so an unchanged secret counts too.
-  if (settings.some(({ isSecret }) => isSecret)) return `${title}: its values are secret`;
-  return `${title}: ${listDetails(subject, sign).join("; ") || "only the order changes"}`;
+  const title = kind === "client" || kind === "operator" ? `${kind} ${name}` : name;
+  return `${sign} ${title}: ${listDetails(subject, sign).join("; ")}`;
 }
 
 /** The clients come first, then the operators, then the other settings. */

@@ -1,7 +1,8 @@
 /** Sums a run up for its reviewer: first what clients will notice, and then what changes. */
 
+import { cidrContainsCidr, parseCidr } from "../network/ipv4.ts";
 import { isAccessSetting, takesAccessAway, turnsAccessControlOn } from "./accessChanges.ts";
-import { listChangeLines } from "./changeLines.ts";
+import { listChangeLines, subtractItems } from "./changeLines.ts";
 import { changeEffectBySetting } from "./immutableSettings.ts";
 import type { RunDescription } from "./runRecords.ts";
 import {
@@ -65,16 +66,31 @@ const routeSettings = [
   "machines.securityGroupIds",
 ];
 
+function containsRange(outer: string, inner: string): boolean {
+  const [wider, narrower] = [parseCidr(outer), parseCidr(inner)];
+  return wider !== undefined && narrower !== undefined && cidrContainsCidr(wider, narrower);
+}
+
+function dropsRoute(setting: string, compared: readonly ComparedSetting[]): boolean {
+  const own = compared.filter(({ path }) => isBelow(path, setting));
+  const before = own.flatMap(({ from }) => from ?? []);
+  const after = own.flatMap(({ to }) => to ?? []);
+  // Without `hostedZone`, the names are in a zone of the cluster's own.
+  if (setting === "hostedZone") return own.some(hasChanged) && !before.includes("none");
+  return subtractItems(before, after).some(
+    (dropped) => dropped !== "false" && !after.some((kept) => containsRange(kept, dropped)),
+  );
+}
+
+/** An unfinished run's values are not recorded, so this one may take any of them back. */
 function describeLostRoutes(
   compared: readonly ComparedSetting[],
-  undone: readonly string[],
+  unfinishedChanges: readonly string[],
 ): string | undefined {
-  const lost = routeSettings.filter((setting) => {
-    const own = compared.filter(({ path }) => isBelow(path, setting));
-    const isDropped = ({ from }: ComparedSetting): boolean =>
-      from !== undefined && from !== "false" && !own.some(({ to }) => to === from);
-    return own.some(isDropped) || undone.some((path) => isBelow(path, setting));
-  });
+  const lost = routeSettings.filter(
+    (setting) =>
+      dropsRoute(setting, compared) || unfinishedChanges.some((path) => isBelow(path, setting)),
+  );
   return lost.length === 0
     ? undefined
     : `Clients that rely on the earlier ${lost.join(" or ")} may no longer reach the cluster.`;
@@ -83,8 +99,9 @@ function describeLostRoutes(
 /** The message of a run that changes settings; undefined if it changes none. */
 export function summarizeRun(
   compared: readonly ComparedSetting[],
-  { unfinishedChanges = [], lastCompleted, memberNames }: ComparedState,
+  state: ComparedState,
 ): string | undefined {
+  const { unfinishedChanges = [], lastCompleted, memberNames } = state;
   const changes = compared.filter(hasChanged);
   const undone = unfinishedChanges.filter((path) => !changes.some((each) => each.path === path));
   const known = [...changes, ...undone.map((path) => ({ path, from: "", to: "" }))];
@@ -97,10 +114,10 @@ export function summarizeRun(
     closesConnections && "This run takes access away, so all clients have to reconnect.",
     // An unfinished run may have granted access, and its values are not recorded.
     !closesConnections &&
-      unfinishedChanges.some(isAccessSetting) &&
+      (state.unfinishedChanges?.some(isAccessSetting) ?? true) &&
       "Clients may have to reconnect.",
     turnsAccessControlOn(after, before) && "Every client certificate gets full access.",
-    describeLostRoutes(compared, undone),
+    describeLostRoutes(compared, unfinishedChanges),
     describeEffectOnMembers(all, memberNames.length),
     setsValue(all, "size") &&
       "Members join or leave, one at a time, so the clients' endpoints change.",

@@ -146,11 +146,25 @@ describe("each client has one line", () => {
 
   test("without a secret prefix, although only the kind of access changes", () => {
     const secretSettings = ["accessControl.users.orders[1].prefix"];
-    const settings = { ...orders, "accessControl.users.orders[1].access": "readwrite" };
+    const settings = {
+      ...orders,
+      "accessControl.users.orders[1].access": "readwrite",
+      "revokedClientKeys.orders": "1",
+    };
     expect(summarize({ settings: orders, inputs: {} }, { settings, secretSettings })).toEqual([
-      nothing,
-      "  ~ client orders: its values are secret",
+      reconnect,
+      "  ~ client orders: secret permissions; revokes key 1",
     ]);
+  });
+
+  test("when its connection is no longer delivered", () => {
+    const after = {
+      "the certificate of search.v2": "issued",
+      ...grant('["search.v2"]', "readwrite /search/", "read /orders/"),
+    };
+    expect(summarizeSettings(search, after)?.[1]).toBe(
+      "  ~ client search.v2: certificate from issued into /teams/search to issued",
+    );
   });
 });
 
@@ -189,6 +203,37 @@ test("a list has one line, and only a dropped entry can cut clients off", () => 
     `  ~ clientCidrs: adds ${c}; drops ${a}`,
   ]);
 });
+
+const cutOff = (setting: string) =>
+  `Clients that rely on the earlier ${setting} may no longer reach the cluster.`;
+
+test.each([
+  [{}, { hostedZone: "none" }, cutOff("hostedZone")],
+  [{}, { hostedZone: "Z123" }, cutOff("hostedZone")],
+  [{ hostedZone: "none" }, {}, nothing],
+  [{ "clientCidrs[0]": "10.1.0.0/24" }, { "clientCidrs[0]": "10.1.0.0/16" }, nothing],
+  [{ "clientCidrs[0]": "10.1.0.0/16" }, { "clientCidrs[0]": "10.1.0.0/24" }, cutOff("clientCidrs")],
+])("the first line from %j to %j", (before, after, effect) => {
+  expect(summarizeSettings(before, after)?.[0]).toBe(effect);
+});
+
+test("one of two outputs that leaves a list is dropped", () => {
+  const one = { "machines.securityGroupIds[0]": "(an output)" };
+  expect(summarizeSettings({ ...one, "machines.securityGroupIds[1]": "(an output)" }, one)).toEqual(
+    [cutOff("machines.securityGroupIds"), "  ~ machines.securityGroupIds: drops (an output)"],
+  );
+});
+
+test.each([
+  [["clientCidrs[0]"], cutOff("clientCidrs")],
+  [undefined, "Clients may have to reconnect."],
+])(
+  "after an unfinished change of %j, another value may take it back",
+  (unfinishedChanges, effect) => {
+    const compared = [{ path: "clientCidrs[0]", from: undefined, to: "10.2.0.0/16" }];
+    expect(summarizeRun(compared, { ...state, unfinishedChanges })?.split("\n")[0]).toBe(effect);
+  },
+);
 
 test("a tag's change says when it reaches the machines, unless they are replaced now", () => {
   const [before, after] = [{ "tags.costCenter": "4711" }, { "tags.costCenter": "4712" }];
@@ -229,9 +274,10 @@ test("a value stays hidden after its secret has left the config", () => {
   const before = { settings, inputs: {}, secretSettings: listSecretSettings(settings, secrets) };
   expect(summarize(before, lastCompleted)).toEqual([
     nothing,
-    ...["tags.a", "tags.b", "adminCidrs", "machines.bootScript"].map(
-      (name) => `  ~ ${name}: its values are secret`,
-    ),
+    "  ~ tags.a: secret value",
+    "  ~ tags.b: secret value",
+    "  ~ adminCidrs: secret values",
+    "  ~ machines.bootScript: secret value",
     tagNote,
   ]);
 });
@@ -239,7 +285,7 @@ test("a value stays hidden after its secret has left the config", () => {
 test("a value that becomes a secret output is not shown", () => {
   const before = { settings: { "tags.a": "token" }, inputs: {} };
   const after = { settings: {}, inputs: { "tags.a": secretOutputMarker } };
-  expect(summarize(before, after)).toEqual([nothing, "  ~ tags.a: its values are secret", tagNote]);
+  expect(summarize(before, after)).toEqual([nothing, "  ~ tags.a: secret value", tagNote]);
 });
 
 const differs = "this run may only renew certificates, but it differs from the last completed one";
