@@ -157,6 +157,8 @@ const unitTestStage: TestStage = {
 
 const processTestSteps = buildUnitSteps(" with processes", startsProcesses);
 
+const everyRepetition = { ALL_REPETITIONS: "1" };
+
 const isRoot = process.getuid?.() === 0;
 const skip = !isRoot && "need root, for mounts, namespaces and Debian packages";
 const ownNetwork = isRoot ? ["--import=./scripts/build/testNetwork.ts"] : [];
@@ -198,7 +200,10 @@ const toolchainStep: TestStep = {
 /** The stages of `make test`, the cheapest first; without `labSteps`, of `make test-quick`. */
 function buildMakeTestStages(labSteps: readonly TestStep[] = [labTestStep]): TestStage[] {
   const longSuiteFiles = listProjectFiles("test/e2e/*.ts", "test/bench/*.ts");
+  // The longest come first, so that none of them is left to run alone.
   const checks: TestStep[] = [
+    { name: "eslint", command: [...roomyNode, "scripts/build/testLint.ts"] },
+    buildNodeTestStep("package", packageBuildTests, ownNetwork),
     {
       name: "imports of the long suites",
       command: [
@@ -224,8 +229,6 @@ function buildMakeTestStages(labSteps: readonly TestStep[] = [labTestStep]): Tes
         ".",
       ],
     },
-    { name: "eslint", command: [...roomyNode, "scripts/build/testLint.ts"] },
-    buildNodeTestStep("package", packageBuildTests, ownNetwork),
   ];
   const files = ["test/integration", "test/e2e/clients"]
     .flatMap(listTestFiles)
@@ -241,10 +244,14 @@ function buildMakeTestStages(labSteps: readonly TestStep[] = [labTestStep]): Tes
     unitTestStage,
     {
       name: "checks",
-      steps: [...processTestSteps, ...checks.map((step) => ({ ...step, buffersOutput: true }))],
+      steps: [
+        ...processTestSteps,
+        ...checks.map((step) => ({ ...step, buffersOutput: true })),
+        toolchainStep,
+      ],
       atOnce: cores,
     },
-    { name: "integration", steps: [toolchainStep, integration] },
+    { name: "integration", steps: [integration] },
     {
       name: "engine and lab",
       steps: [
@@ -303,7 +310,7 @@ function buildLogArchiveBenchSteps(): TestStep[] {
   ]);
   return chosen([...files.keys()], process.env["JOURNAL"] ?? "").map((name) => ({
     ...buildNodeTestStep(name, [files.get(name) ?? ""]),
-    env: { MOMENTS: process.env["MOMENTS"] ?? "50", ETCD_ALL_MINORS: "1" },
+    env: { ...everyRepetition, MOMENTS: process.env["MOMENTS"] ?? "50", ETCD_ALL_MINORS: "1" },
   }));
 }
 
@@ -356,8 +363,8 @@ function buildRepetitionSteps(): TestStep[] {
   return [
     toolchainStep,
     // Without root this must fail, because a release would count skipped tests as passed.
-    { ...step, skip: false, env: { ALL_REPETITIONS: "1" } },
-    buildHostLabStep((file) => slowLabTests.includes(file)),
+    { ...step, skip: false, env: everyRepetition },
+    { ...buildHostLabStep(() => true), env: everyRepetition },
   ];
 }
 
@@ -374,7 +381,11 @@ const specialSuiteBuilders: Readonly<Record<string, (scratchFolder: string) => T
       ...buildNodeTestStep("every minor of etcd", etcdVersionSensitiveTests, [
         "--test-concurrency=1",
       ]),
-      env: { SEQUENCES: process.env["SEQUENCES"] ?? "200", ETCD_ALL_MINORS: "1" },
+      env: {
+        ...everyRepetition,
+        SEQUENCES: process.env["SEQUENCES"] ?? "200",
+        ETCD_ALL_MINORS: "1",
+      },
     },
   ],
 };

@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
 import { labRunFolder } from "../../../../lab/paths.ts";
+import { beforeRelease } from "../../../support/repetitions.ts";
 import { assertMeant, changesOf, type Meant } from "../../rolls/harness/preview.ts";
 import { afterFailedRun, flagChange } from "../../rolls/rolls/flags.ts";
 import { addOccasionalCalls } from "../../security/occasionalCalls.ts";
@@ -45,15 +46,19 @@ function formatCall({ role, action, resource, context }: CallKind): string {
 
 /** Adds these tests, in their order. */
 export function longSuitesTests(): void {
-  test("the preview of a roll after a failed run is what test-rolls expects", async () => {
-    const state = await runPulumi(["stack", "export"]);
-    try {
-      await runPulumi(["stack", "import"], addFailedRun(state));
-      await assertPreview("backendQuotaGiB=0.5", [...flagChange.preview, ...afterFailedRun]);
-    } finally {
-      await runPulumi(["stack", "import"], state);
-    }
-  });
+  test(
+    "the preview of a roll after a failed run is what test-rolls expects",
+    beforeRelease,
+    async () => {
+      const state = await runPulumi(["stack", "export"]);
+      try {
+        await runPulumi(["stack", "import"], addFailedRun(state));
+        await assertPreview("backendQuotaGiB=0.5", [...flagChange.preview, ...afterFailedRun]);
+      } finally {
+        await runPulumi(["stack", "import"], state);
+      }
+    },
+  );
 
   test("the machines have made only the AWS calls that test-security expects", (t) => {
     const golden = recordedKinds.read(join(repository, "test/e2e/security/golden/calls.json"));

@@ -6,6 +6,7 @@ import { test } from "node:test";
 import { CloudWatch } from "@aws-sdk/client-cloudwatch";
 import { EC2 } from "@aws-sdk/client-ec2";
 import { labAdminCredentials, labApiEndpoint } from "../../../../lab/paths.ts";
+import { beforeRelease } from "../../../support/repetitions.ts";
 import { make, memberNamed, must, run, source, stateLines } from "../support.ts";
 import {
   environment,
@@ -64,7 +65,7 @@ export function upTests(): void {
   });
 
   // This comes early, because the alarm that it creates again needs five minutes to be evaluated.
-  test("changes made in AWS's console are undone by refresh and up", async () => {
+  test("changes made in AWS's console are undone by refresh and up", beforeRelease, async () => {
     const options = {
       region: "eu-central-1",
       endpoint: labApiEndpoint,
@@ -113,7 +114,7 @@ export function upTests(): void {
     });
   });
 
-  test("a second up runs nothing again", async () => {
+  test("a second up runs nothing again", beforeRelease, async () => {
     const second = await run("pulumi", ["up", "--yes", "--json"], {
       env: environment,
       timeoutSeconds: 180,
@@ -147,26 +148,30 @@ export function upTests(): void {
     assert.deepEqual(await stateLines(environment), before_);
   });
 
-  test("a protected cluster is not destroyed, and another order of zones moves no member", async () => {
-    const pulumi = (...args: string[]) =>
-      run("pulumi", [...args, "--yes"], { env: environment, timeoutSeconds: 180 });
-    const zones = JSON.stringify(["a", "c", "b"].map((letter) => `eu-central-1${letter}`));
-    const settings = ["deletionProtection=true", `zones=${zones}`];
-    const up = await pulumi("up", ...settings.flatMap((each) => ["-c", `etcd-cluster:${each}`]));
-    assert.equal(up.code, 0, up.stdout);
-    // The bucket, which may no longer be deleted with its objects, the cluster's description, and
-    // the record of the applied settings.
-    assert.match(up.stdout, /Resources:\n\s+~ 3 updated\n\s+\d+ unchanged/);
-    assert.doesNotMatch(up.stdout, /warning:/);
-    const before_ = await stateLines(environment);
-    const destroy = await pulumi("destroy", "--skip-preview");
-    assert.notEqual(destroy.code, 0, destroy.stdout);
-    assert.match(
-      destroy.stdout + destroy.stderr,
-      /pulumi state unprotect '\S+-deletion-protection'/,
-    );
-    assert.deepEqual(await stateLines(environment), before_);
-  });
+  test(
+    "a protected cluster is not destroyed, and another order of zones moves no member",
+    beforeRelease,
+    async () => {
+      const pulumi = (...args: string[]) =>
+        run("pulumi", [...args, "--yes"], { env: environment, timeoutSeconds: 180 });
+      const zones = JSON.stringify(["a", "c", "b"].map((letter) => `eu-central-1${letter}`));
+      const settings = ["deletionProtection=true", `zones=${zones}`];
+      const up = await pulumi("up", ...settings.flatMap((each) => ["-c", `etcd-cluster:${each}`]));
+      assert.equal(up.code, 0, up.stdout);
+      // The bucket, which may no longer be deleted with its objects, the cluster's description, and
+      // the record of the applied settings.
+      assert.match(up.stdout, /Resources:\n\s+~ 3 updated\n\s+\d+ unchanged/);
+      assert.doesNotMatch(up.stdout, /warning:/);
+      const before_ = await stateLines(environment);
+      const destroy = await pulumi("destroy", "--skip-preview");
+      assert.notEqual(destroy.code, 0, destroy.stdout);
+      assert.match(
+        destroy.stdout + destroy.stderr,
+        /pulumi state unprotect '\S+-deletion-protection'/,
+      );
+      assert.deepEqual(await stateLines(environment), before_);
+    },
+  );
 
   test("the working tree is unchanged", async () => {
     const tracked = await must("git", [
@@ -181,15 +186,19 @@ export function upTests(): void {
     assert.doesNotMatch(source("Pulumi.dev.yaml"), /encryptionsalt|secretsprovider/);
   });
 
-  test("of two make up at once one works, the other says that one is running", async () => {
-    // The update also ends the deletion protection that an earlier test has turned on.
-    const both = await Promise.all([make("up", {}, 600), make("up", {}, 600)]);
-    const [worked, refused] = both.sort((one, other) => one.code - other.code);
-    assert.equal(worked.code, 0, worked.stdout + worked.stderr);
-    assert.notEqual(refused.code, 0, "both ran");
-    assert.match(
-      refused.stdout + refused.stderr,
-      /make up STACK=dev is already running \(process \d+\)/,
-    );
-  });
+  test(
+    "of two make up at once one works, the other says that one is running",
+    beforeRelease,
+    async () => {
+      // The update also ends the deletion protection that an earlier test has turned on.
+      const both = await Promise.all([make("up", {}, 600), make("up", {}, 600)]);
+      const [worked, refused] = both.sort((one, other) => one.code - other.code);
+      assert.equal(worked.code, 0, worked.stdout + worked.stderr);
+      assert.notEqual(refused.code, 0, "both ran");
+      assert.match(
+        refused.stdout + refused.stderr,
+        /make up STACK=dev is already running \(process \d+\)/,
+      );
+    },
+  );
 }
