@@ -100,18 +100,22 @@ test("the printed line revokes a removed client, and its name gets another key",
   assert.equal(await refuse({ ...removed, ...revoked }), line.replace("1", "2"));
 });
 
-test("a preview, a partial run and a client left in accessControl.users are refused", async () => {
-  assert.equal(await refuse(removed, preview), line);
-  assert.equal(
-    await refuse(removed, { args: ["--target", "**::etcd-tls-consumer-search.v2"] }),
-    line,
-  );
-  assert.equal(await refuse(removed, { args: ["--exclude", "**::etcd-tls-issued"] }), line);
-  assert.equal(await refuse({ clientCertificates: { app: {} } }), line);
-  await succeed({ grpcGateway: false }, preview);
-});
+test(
+  "a preview, a partial run and a client left in accessControl.users are refused",
+  beforeRelease,
+  async () => {
+    assert.equal(await refuse(removed, preview), line);
+    assert.equal(
+      await refuse(removed, { args: ["--target", "**::etcd-tls-consumer-search.v2"] }),
+      line,
+    );
+    assert.equal(await refuse(removed, { args: ["--exclude", "**::etcd-tls-issued"] }), line);
+    assert.equal(await refuse({ clientCertificates: { app: {} } }), line);
+    await succeed({ grpcGateway: false }, preview);
+  },
+);
 
-test("a name moves to issueClientCertificate, but not into an apply", async () => {
+test("a name moves to issueClientCertificate, but not into an apply", beforeRelease, async () => {
   const program: RunOptions["program"] = ({ EtcdCluster, settings }) => {
     const cluster = new EtcdCluster("etcd", settings);
     const issue = () => cluster.issueClientCertificate("search.v2");
@@ -156,52 +160,60 @@ test("a certificate that comes too late for the record is refused", async () => 
   assert.equal(await refuse({}), "revokedClientKeys: { late: 1 },");
 });
 
-test("a certificate that an earlier release issued late keeps its key, and is recorded", async () => {
-  const { serials } = await listKeys();
-  const state = await stack.exportState();
-  const ledger = state.deployment.resources?.find(({ type }) => type.endsWith(":Issued"));
-  Object.assign(ledger?.outputs ?? assert.fail(), { certificates: [], keyOwners: [] });
-  await stack.importState(state);
-  stack.world.resources.delete("config/pulumi/keys.json");
-  const program: RunOptions["program"] = ({ EtcdCluster, settings }) => {
-    const cluster = new EtcdCluster("etcd", settings);
-    cluster.issueClientCertificate("search.v2");
-    return cluster;
-  };
-  await succeed({ clientCertificates: { app: {} } }, { program, args: ["--refresh"] });
-  await succeed({ ...removed, ...paste(await refuse(removed)) });
-  assert.deepEqual(listRejectedSerials(), serials);
-});
-
-test("a client that an earlier release dropped stops every run but the job", async () => {
-  const readLedger = async () => {
+test(
+  "a certificate that an earlier release issued late keeps its key, and is recorded",
+  beforeRelease,
+  async () => {
+    const { serials } = await listKeys();
     const state = await stack.exportState();
-    const { outputs } =
-      state.deployment.resources?.find(({ type }) => type.endsWith(":Issued")) ?? {};
-    return { state, outputs: outputs ?? assert.fail() };
-  };
-  // An earlier release kept a removed client's certificates on record, and revoked none.
-  const { certificates } = (await readLedger()).outputs;
-  const before = await readLedger();
-  before.outputs["certificates"] = [];
-  await stack.importState(before.state);
-  stack.world.resources.delete("config/pulumi/keys.json");
-  await succeed(removed, { args: ["--refresh"] });
-  const dropped = await readLedger();
-  dropped.outputs["certificates"] = certificates;
-  await stack.importState(dropped.state);
+    const ledger = state.deployment.resources?.find(({ type }) => type.endsWith(":Issued"));
+    Object.assign(ledger?.outputs ?? assert.fail(), { certificates: [], keyOwners: [] });
+    await stack.importState(state);
+    stack.world.resources.delete("config/pulumi/keys.json");
+    const program: RunOptions["program"] = ({ EtcdCluster, settings }) => {
+      const cluster = new EtcdCluster("etcd", settings);
+      cluster.issueClientCertificate("search.v2");
+      return cluster;
+    };
+    await succeed({ clientCertificates: { app: {} } }, { program, args: ["--refresh"] });
+    await succeed({ ...removed, ...paste(await refuse(removed)) });
+    assert.deepEqual(listRejectedSerials(), serials);
+  },
+);
 
-  await succeed(removed, {
-    args: listJobTargets().flatMap((target) => ["--target", target]),
-    env: { ETCD_CLUSTER_RENEW_ONLY: "1" },
-  });
-  assert.equal(await refuse(removed), line);
-  const states = ["1 valid", "1 gateway valid"];
-  assert.deepEqual((await listKeys()).states, states);
-  await succeed({});
-  assert.deepEqual((await listKeys()).states, ["1 current", "1 gateway current", ...states]);
-  assert.deepEqual(listRejectedSerials(), []);
-});
+test(
+  "a client that an earlier release dropped stops every run but the job",
+  beforeRelease,
+  async () => {
+    const readLedger = async () => {
+      const state = await stack.exportState();
+      const { outputs } =
+        state.deployment.resources?.find(({ type }) => type.endsWith(":Issued")) ?? {};
+      return { state, outputs: outputs ?? assert.fail() };
+    };
+    // An earlier release kept a removed client's certificates on record, and revoked none.
+    const { certificates } = (await readLedger()).outputs;
+    const before = await readLedger();
+    before.outputs["certificates"] = [];
+    await stack.importState(before.state);
+    stack.world.resources.delete("config/pulumi/keys.json");
+    await succeed(removed, { args: ["--refresh"] });
+    const dropped = await readLedger();
+    dropped.outputs["certificates"] = certificates;
+    await stack.importState(dropped.state);
+
+    await succeed(removed, {
+      args: listJobTargets().flatMap((target) => ["--target", target]),
+      env: { ETCD_CLUSTER_RENEW_ONLY: "1" },
+    });
+    assert.equal(await refuse(removed), line);
+    const states = ["1 valid", "1 gateway valid"];
+    assert.deepEqual((await listKeys()).states, states);
+    await succeed({});
+    assert.deepEqual((await listKeys()).states, ["1 current", "1 gateway current", ...states]);
+    assert.deepEqual(listRejectedSerials(), []);
+  },
+);
 
 test("a rotation revokes the older keys in the list when it ends", beforeRelease, async () => {
   const current = ["1 current", "1 gateway current"];
@@ -212,7 +224,7 @@ test("a rotation revokes the older keys in the list when it ends", beforeRelease
   assert.equal(await refuse({ ...removed, certificateAuthorities: "2" }), line);
 });
 
-test("the stack's config gets a command in place of the line", async () => {
+test("the stack's config gets a command in place of the line", beforeRelease, async () => {
   const program: RunOptions["program"] = ({ EtcdCluster, settings }) =>
     new EtcdCluster("etcd", settings, {}, { fromStackConfig: true });
   const path = 'etcd-cluster:revokedClientKeys["search.v2"]';

@@ -6,6 +6,7 @@ import { test } from "node:test";
 import { getStateResources } from "../../../scripts/cli/stack/deployment.ts";
 import type { RunOptions } from "../../support/engine/standInStack.ts";
 import { listJobTargets } from "../../support/renewals.ts";
+import { beforeRelease } from "../../support/repetitions.ts";
 import { ownStack } from "./ownedStack.ts";
 
 /** With `INTERRUPT`, the program dies after the run has been recorded as begun. */
@@ -46,26 +47,34 @@ async function assertJobDelivers(reason: string): Promise<void> {
   assert.deepEqual(reasons, [reason], said);
 }
 
-test("after an interrupted run the job delivers, and needs SSH until a run finishes", async () => {
-  const outputs = await stack.pulumi("stack", "output", "--json");
-  assert.ok((await run({}, { env: { INTERRUPT: "1" }, isCold: true })).failed);
-  await assertJobDelivers("the last run did not finish");
-  assert.equal(await stack.pulumi("stack", "output", "--json"), outputs);
-  await succeed();
-  const { operations, said } = await succeed({}, { ...job, args: ["--skip-preview"] });
-  assert.deepEqual(operations, []);
-  assert.doesNotMatch(said, /needs SSH/);
-});
+test(
+  "after an interrupted run the job delivers, and needs SSH until a run finishes",
+  beforeRelease,
+  async () => {
+    const outputs = await stack.pulumi("stack", "output", "--json");
+    assert.ok((await run({}, { env: { INTERRUPT: "1" }, isCold: true })).failed);
+    await assertJobDelivers("the last run did not finish");
+    assert.equal(await stack.pulumi("stack", "output", "--json"), outputs);
+    await succeed();
+    const { operations, said } = await succeed({}, { ...job, args: ["--skip-preview"] });
+    assert.deepEqual(operations, []);
+    assert.doesNotMatch(said, /needs SSH/);
+  },
+);
 
-test("with a default tag that changes every time the job delivers, and names the tag", async () => {
-  const setTag = async (Build: string): Promise<void> => {
-    stack.world.defaultTags = { Build };
-    await stack.pulumi("config", "set", "--path", "aws:defaultTags.tags.Build", Build);
-  };
-  await setTag("first");
-  await assertJobDelivers("these of their tags have changed: Build");
-  await setTag("second");
-  await assertJobDelivers(
-    "the last run did not finish, and these of their tags have changed: Build",
-  );
-});
+test(
+  "with a default tag that changes every time the job delivers, and names the tag",
+  beforeRelease,
+  async () => {
+    const setTag = async (Build: string): Promise<void> => {
+      stack.world.defaultTags = { Build };
+      await stack.pulumi("config", "set", "--path", "aws:defaultTags.tags.Build", Build);
+    };
+    await setTag("first");
+    await assertJobDelivers("these of their tags have changed: Build");
+    await setTag("second");
+    await assertJobDelivers(
+      "the last run did not finish, and these of their tags have changed: Build",
+    );
+  },
+);

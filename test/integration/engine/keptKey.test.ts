@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import type { RunOptions } from "../../support/engine/standInStack.ts";
+import { beforeRelease } from "../../support/repetitions.ts";
 import { destroy, ownStack } from "./ownedStack.ts";
 
 const { stack, succeed, findUrn, empty } = await ownStack({
@@ -59,13 +60,20 @@ test("the program's key, though protected and secret, stops the check until it i
   assert.deepEqual(await destroyAndListKeys({ program }), ["disks", "etcd-backup-copy-eu-west-1"]);
 });
 
-test("a key that the program reads with `get` passes, and outlasts the destroy", async () => {
-  const program: RunOptions["program"] = ({ EtcdCluster, Key, settings }) =>
-    new EtcdCluster("etcd", { ...settings, kmsKeyArn: Key.get("theirs", "0000").arn });
-  empty();
-  const fields = { arn: "arn:aws:kms:eu-central-1:123456789012:key/0000" };
-  stack.world.resources.set("0000", { type: "aws:kms/key:Key", name: "theirs", fields });
-  await succeed({}, { program });
-  assert.deepEqual(await check(), passed);
-  assert.deepEqual(await destroyAndListKeys({ program }), ["etcd-backup-copy-eu-west-1", "theirs"]);
-});
+test(
+  "a key that the program reads with `get` passes, and outlasts the destroy",
+  beforeRelease,
+  async () => {
+    const program: RunOptions["program"] = ({ EtcdCluster, Key, settings }) =>
+      new EtcdCluster("etcd", { ...settings, kmsKeyArn: Key.get("theirs", "0000").arn });
+    empty();
+    const fields = { arn: "arn:aws:kms:eu-central-1:123456789012:key/0000" };
+    stack.world.resources.set("0000", { type: "aws:kms/key:Key", name: "theirs", fields });
+    await succeed({}, { program });
+    assert.deepEqual(await check(), passed);
+    assert.deepEqual(await destroyAndListKeys({ program }), [
+      "etcd-backup-copy-eu-west-1",
+      "theirs",
+    ]);
+  },
+);

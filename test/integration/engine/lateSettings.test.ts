@@ -150,27 +150,33 @@ test("literals that become outputs change nothing, and only ids depend on their 
   ]);
 });
 
-test("a refusal after a source was replaced says that its dependents may be gone", async () => {
-  const buildMachines = (arn: string) => ({ policyArns: [from("existing", arn)] });
-  await succeed({ machines: buildMachines(`${policy}b`) });
-  const { failed, said, operations } = await run(
-    { machines: buildMachines("nonsense") },
-    { env: { SOURCE: "other" } },
-  );
-  const deleted = operations.filter(({ kind }) => kind === "delete").map(({ name }) => name);
-  assert.ok(failed && deleted.includes("etcd-m1-123456789012-policy/b"), said);
-  assert.match(
-    said,
-    /\(1 problem\); the component has changed nothing\. But if this run has replaced the source of machines\.policyArns, Pulumi may have deleted what depends on it/,
-  );
-  assert.doesNotMatch(said, /nothing was changed/);
-  const mended = await succeed(
-    { machines: buildMachines(`${policy}b`) },
-    { env: { SOURCE: "other" } },
-  );
-  const created = mended.operations.filter(({ kind }) => kind === "create").map(({ name }) => name);
-  assert.ok(created.includes("etcd-m1-123456789012-policy/b"), mended.said);
-});
+test(
+  "a refusal after a source was replaced says that its dependents may be gone",
+  beforeRelease,
+  async () => {
+    const buildMachines = (arn: string) => ({ policyArns: [from("existing", arn)] });
+    await succeed({ machines: buildMachines(`${policy}b`) });
+    const { failed, said, operations } = await run(
+      { machines: buildMachines("nonsense") },
+      { env: { SOURCE: "other" } },
+    );
+    const deleted = operations.filter(({ kind }) => kind === "delete").map(({ name }) => name);
+    assert.ok(failed && deleted.includes("etcd-m1-123456789012-policy/b"), said);
+    assert.match(
+      said,
+      /\(1 problem\); the component has changed nothing\. But if this run has replaced the source of machines\.policyArns, Pulumi may have deleted what depends on it/,
+    );
+    assert.doesNotMatch(said, /nothing was changed/);
+    const mended = await succeed(
+      { machines: buildMachines(`${policy}b`) },
+      { env: { SOURCE: "other" } },
+    );
+    const created = mended.operations
+      .filter(({ kind }) => kind === "create")
+      .map(({ name }) => name);
+    assert.ok(created.includes("etcd-m1-123456789012-policy/b"), mended.said);
+  },
+);
 
 test("a preview of a running cluster assumes the recorded values, and warns", async () => {
   const { said } = await succeed(allFrom("new"), preview);
@@ -178,26 +184,30 @@ test("a preview of a running cluster assumes the recorded values, and warns", as
   assert.deepEqual(listMentioned(said, "is not known yet, so this preview assumes"), allPaths);
 });
 
-test("a saved plan keeps a list's known entries, and fits only the assumed value", async () => {
-  const plan = join(stack.folder, "plan.json");
-  const env = { PULUMI_EXPERIMENTAL: "true" };
-  const settings = { clientCidrs: ["10.4.0.0/24", from("new", otherBlock)] };
-  const { said } = await succeed(settings, { ...preview, args: ["--save-plan", plan], env });
-  assert.deepEqual(listPlanned(said), [
-    "create etcd-firewall-balancer-from-10-4-0-0-24",
-    "create etcd-firewall-members-from-10-4-0-0-24",
-    "create new",
-    "delete etcd-firewall-balancer-from-10-1-0-0-24",
-    "delete etcd-firewall-members-from-10-1-0-0-24",
-    "update etcd-applied",
-  ]);
-  const update = await run(settings, { args: ["--plan", plan], env });
-  assert.match(update.said, /from-10-3-0-0-24.* is not allowed by the plan/);
-  assert.deepEqual(
-    update.operations.filter(({ kind }) => kind === "delete"),
-    [],
-  );
-});
+test(
+  "a saved plan keeps a list's known entries, and fits only the assumed value",
+  beforeRelease,
+  async () => {
+    const plan = join(stack.folder, "plan.json");
+    const env = { PULUMI_EXPERIMENTAL: "true" };
+    const settings = { clientCidrs: ["10.4.0.0/24", from("new", otherBlock)] };
+    const { said } = await succeed(settings, { ...preview, args: ["--save-plan", plan], env });
+    assert.deepEqual(listPlanned(said), [
+      "create etcd-firewall-balancer-from-10-4-0-0-24",
+      "create etcd-firewall-members-from-10-4-0-0-24",
+      "create new",
+      "delete etcd-firewall-balancer-from-10-1-0-0-24",
+      "delete etcd-firewall-members-from-10-1-0-0-24",
+      "update etcd-applied",
+    ]);
+    const update = await run(settings, { args: ["--plan", plan], env });
+    assert.match(update.said, /from-10-3-0-0-24.* is not allowed by the plan/);
+    assert.deepEqual(
+      update.operations.filter(({ kind }) => kind === "delete"),
+      [],
+    );
+  },
+);
 
 test("a first run's saved plan allows any value of an unknown text", beforeRelease, async () => {
   const plan = join(stack.folder, "first.json");
@@ -223,7 +233,7 @@ test("the renewal job notices a change behind an output", beforeRelease, async (
   await refuse(/~ clientCidrs: adds 10.3.0.0\/24; drops 10.2.0.0\/24\n/, settings, { env });
 });
 
-test("an unknown value that was never recorded stays unknown", async () => {
+test("an unknown value that was never recorded stays unknown", beforeRelease, async () => {
   const settings = { endpointNames: ["Etcd.Corp.Example", "192.0.2.7", from("new", "b.example")] };
   const { said } = await succeed(settings, preview);
   assert.match(said, /~ endpointNames: adds \(not known yet\)\n/);
@@ -235,7 +245,7 @@ test("an unknown value that was never recorded stays unknown", async () => {
   assert.match(first.said, /members-from-10-1-0-0-24/);
 });
 
-test("an unknown host key hides no warning about access control", async () => {
+test("an unknown host key hides no warning about access control", beforeRelease, async () => {
   const users = { app: [{ prefix: "/app/", access: "read" as const }] };
   empty();
   const { said } = await succeed({ ...allFrom("new"), accessControl: { users } }, preview);
@@ -257,7 +267,7 @@ test("an output without a value is refused, and so is the hosted zone `none`", a
   await refuse(/- hostedZone is "none": an output must/, { hostedZone: from("existing", "None") });
 });
 
-test("an output gets the checks of a plain value, with one message", async () => {
+test("an output gets the checks of a plain value, with one message", beforeRelease, async () => {
   const clientCidrs = [block, from("existing", "10.2.0.0/16")];
   const { failed, said, operations } = await run({ clientCidrs });
   assert.equal(said.match(/clientCidrs\[1\] is "10.2.0.0\/16": it overlaps/g)?.length, 1, said);
@@ -270,42 +280,52 @@ test("an output that depends on the cluster is named", async () => {
   await refuse(message, { domain: from("cluster", "etcd.corp.example") });
 });
 
-test("a standalone load balancer records its blocks, and its rules are not protected", async () => {
-  const env = { PARTS: "balancer" };
-  const listRules = async (clientCidrs: string[]) =>
-    (await succeed({ clientCidrs }, { env })).operations
-      .filter(({ type }) => type.endsWith("IngressRule"))
-      .map(({ kind, name }) => `${kind} ${name}`);
-  empty();
-  assert.deepEqual(await listRules(from("existing", [block])), [`create lb-from-${block}`]);
-  const unknown = { clientCidrs: from("new", [otherBlock]) };
-  assert.deepEqual(listPlanned((await succeed(unknown, { ...preview, env })).said), ["create new"]);
-  const args = ["--exclude", "**::new"];
-  await refuse(/- clientCidrs: it comes from a resource that/, unknown, { env, args });
-  assert.deepEqual(await listRules(unknown.clientCidrs), [
-    `create lb-from-${otherBlock}`,
-    `delete lb-from-${block}`,
-  ]);
-});
+test(
+  "a standalone load balancer records its blocks, and its rules are not protected",
+  beforeRelease,
+  async () => {
+    const env = { PARTS: "balancer" };
+    const listRules = async (clientCidrs: string[]) =>
+      (await succeed({ clientCidrs }, { env })).operations
+        .filter(({ type }) => type.endsWith("IngressRule"))
+        .map(({ kind, name }) => `${kind} ${name}`);
+    empty();
+    assert.deepEqual(await listRules(from("existing", [block])), [`create lb-from-${block}`]);
+    const unknown = { clientCidrs: from("new", [otherBlock]) };
+    assert.deepEqual(listPlanned((await succeed(unknown, { ...preview, env })).said), [
+      "create new",
+    ]);
+    const args = ["--exclude", "**::new"];
+    await refuse(/- clientCidrs: it comes from a resource that/, unknown, { env, args });
+    assert.deepEqual(await listRules(unknown.clientCidrs), [
+      `create lb-from-${otherBlock}`,
+      `delete lb-from-${block}`,
+    ]);
+  },
+);
 
-test("a node group takes outputs, and its machines wait for their rules and policies", async () => {
-  const env = { PARTS: "all" };
-  empty();
-  const inUse = await run({ clientCidrs: from("existing", [block]) }, { ...preview, env });
-  assert.match(inUse.said, /- balancer: it has targets or clientCidrs of its own/);
-  await succeed({ ...allFrom("new"), clientCidrs: [] }, { env });
-  const resources = getStateResources(await stack.exportState());
-  for (const [type, machine] of [
-    [":Group", "m1"],
-    [":Instance", "bastion"],
-  ] as const) {
-    const names = resources.filter((each) => each.type.endsWith(type)).flatMap(listDependencies);
-    assert.deepEqual(
-      names.filter((name) => /-from-198|policy\/b$/.test(name)).sort(),
-      [
-        `etcd-${machine}-123456789012-policy/b`,
-        "etcd-firewall-bastion-from-198-51-100-0-24",
-      ].sort(),
-    );
-  }
-});
+test(
+  "a node group takes outputs, and its machines wait for their rules and policies",
+  beforeRelease,
+  async () => {
+    const env = { PARTS: "all" };
+    empty();
+    const inUse = await run({ clientCidrs: from("existing", [block]) }, { ...preview, env });
+    assert.match(inUse.said, /- balancer: it has targets or clientCidrs of its own/);
+    await succeed({ ...allFrom("new"), clientCidrs: [] }, { env });
+    const resources = getStateResources(await stack.exportState());
+    for (const [type, machine] of [
+      [":Group", "m1"],
+      [":Instance", "bastion"],
+    ] as const) {
+      const names = resources.filter((each) => each.type.endsWith(type)).flatMap(listDependencies);
+      assert.deepEqual(
+        names.filter((name) => /-from-198|policy\/b$/.test(name)).sort(),
+        [
+          `etcd-${machine}-123456789012-policy/b`,
+          "etcd-firewall-bastion-from-198-51-100-0-24",
+        ].sort(),
+      );
+    }
+  },
+);

@@ -80,7 +80,7 @@ test("an older state with the older program is refused", async () => {
   await refuse(/state is older than the cluster/, { maxTxnOps: 256 });
 });
 
-test("a revocation without the key record takes effect, and warns", async () => {
+test("a revocation without the key record takes effect, and warns", beforeRelease, async () => {
   const revocation = { revokedClientKeys: { app: 1 } };
   const warning = /It also leaves out config\/pulumi\/keys.json/;
   const exclude = (name: string) => ({ args: ["--exclude", `**::${name}`] });
@@ -267,7 +267,7 @@ test("a state that lacks members is refused, unless the record is deleted", asyn
   await succeed({}, { args: ["--refresh"] });
 });
 
-test("a copy from an unfinished roll brings back no root", async () => {
+test("a copy from an unfinished roll brings back no root", beforeRelease, async () => {
   const begun = { rootAuthorities: "1+2" };
   await succeed(begun);
   await fallBehindInRoll({ ...begun, maxTxnOps: 256 }, {});
@@ -276,12 +276,12 @@ test("a copy from an unfinished roll brings back no root", async () => {
   assert.equal(readApplied().certificates.roots, undefined);
 });
 
-test("a copy from an unfinished roll is refused if it lacks members", async () => {
+test("a copy from an unfinished roll is refused if it lacks members", beforeRelease, async () => {
   await fallBehindInRoll({ maxTxnOps: 256 }, { size: 3 });
   await refuse(/lacks 2 of its 3 members/);
 });
 
-test("a copy from an unfinished growth is refused once that went on", async () => {
+test("a copy from an unfinished growth is refused once that went on", beforeRelease, async () => {
   await succeed({ size: 3 }, { args: ["--target", "**::etcd-backup-key-record"] });
   assert.match(readObject(stack.world, keyRecord) ?? "", /"size":\s*3/);
   await fallBehind({ size: 3 });
@@ -309,7 +309,7 @@ test("what an older release has dropped from the records comes back", async () =
   assert.deepEqual([readApplied().certificates.revoked, revoked.length], [revoked, 2]);
 });
 
-test("a lost state is sent to restore --from", async () => {
+test("a lost state is sent to restore --from", beforeRelease, async () => {
   const { world } = stack;
   empty();
   stack.world = world;

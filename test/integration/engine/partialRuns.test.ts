@@ -112,15 +112,21 @@ void test("no member is deleted unless resize has removed it", async () => {
   assert.deepEqual(stack.world.voters, ["m1", "m2", "m3"]);
 });
 
-void test("a transform that tags components too leaves the records whole", async () => {
-  const transform: RunOptions["transform"] = ({ type, props, opts }) =>
-    type.startsWith("etcd-cluster:") ? { props: { ...props, tags: { a: "b" } }, opts } : undefined;
-  assert.deepEqual((await succeed({}, { transform })).operations, []);
-  const change = { revokedClientKeys: {}, sshKeyGeneration: 2 };
-  assert.deepEqual(await fail(/a revocation cannot be undone/, change), []);
-  // A refused run has not begun.
-  assert.equal(readAppliedSettings(await readCluster())["sshKeyGeneration"], "1");
-});
+void test(
+  "a transform that tags components too leaves the records whole",
+  beforeRelease,
+  async () => {
+    const transform: RunOptions["transform"] = ({ type, props, opts }) =>
+      type.startsWith("etcd-cluster:")
+        ? { props: { ...props, tags: { a: "b" } }, opts }
+        : undefined;
+    assert.deepEqual((await succeed({}, { transform })).operations, []);
+    const change = { revokedClientKeys: {}, sshKeyGeneration: 2 };
+    assert.deepEqual(await fail(/a revocation cannot be undone/, change), []);
+    // A refused run has not begun.
+    assert.equal(readAppliedSettings(await readCluster())["sshKeyGeneration"], "1");
+  },
+);
 
 void test(
   "a run that excludes a new resource leaves a state that a plain run finishes",

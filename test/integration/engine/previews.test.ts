@@ -58,7 +58,7 @@ test("the message shows no secret of the stack's config", async (t) => {
   await stack.pulumi("config", "set", "--secret", "owner", "second-secret");
   t.after(() => stack.pulumi("config", "rm", "owner"));
   const { said } = await succeed({ tags: { owner: "second-secret" } }, preview);
-  assert.match(said, /~ tags.owner: its values are secret\n/);
+  assert.match(said, /~ tags.owner: secret value\n/);
 });
 
 const programs: Record<string, NonNullable<RunOptions["program"]>> = {
@@ -87,7 +87,8 @@ const programs: Record<string, NonNullable<RunOptions["program"]>> = {
 };
 
 for (const [name, program] of Object.entries(programs)) {
-  test(`with ${name}, nothing is replaced, and the saved plan holds`, async () => {
+  const options = name === "ids that are unknown" ? {} : beforeRelease;
+  test(`with ${name}, nothing is replaced, and the saved plan holds`, options, async () => {
     const [plan, env] = [join(stack.folder, "plan.json"), { PULUMI_EXPERIMENTAL: "true" }];
     const { said } = await succeed({}, { ...preview, program, env, args: ["--save-plan", plan] });
     assert.deepEqual(listReplaced(said), []);
@@ -114,7 +115,7 @@ test("with an unknown default tag, nothing is replaced", beforeRelease, async ()
   assert.deepEqual(listReplaced(said), []);
 });
 
-test("with unknown ids in standalone parts, nothing is replaced", async () => {
+test("with unknown ids in standalone parts, nothing is replaced", beforeRelease, async () => {
   const program: RunOptions["program"] = ({ Topic, settings, ...etcd }) => {
     const { region, adminCidrs, artifacts = {}, bastion = {} } = settings;
     const { arn } = new Topic(process.env["TOPIC"] ?? "old", {});

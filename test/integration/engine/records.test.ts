@@ -7,6 +7,7 @@ import { after, test } from "node:test";
 
 import { RealEngine } from "../../support/lab/realEngine.ts";
 import { createSdkProject, sdks } from "../../support/lab/sdkProjects.ts";
+import { beforeRelease } from "../../support/repetitions.ts";
 
 /** Each WISH rolls m1 and m2, and replaces the machine of the previous one. */
 const program = `
@@ -54,7 +55,8 @@ after(() => {
 });
 
 for (const sdk of sdks) {
-  void test(`with the ${sdk} SDK, only a whole run is done, and a failure stops the roll`, async () => {
+  const name = `with the ${sdk} SDK, only a whole run is done, and a failure stops the roll`;
+  void test(name, sdk === "newest" ? {} : beforeRelease, async () => {
     const project = await createSdkProject(engine, sdk, program);
     const read = (file: string) => readFileSync(join(project, file), "utf8").trim();
     const up = async (WISH: string, ...flags: string[]) => {

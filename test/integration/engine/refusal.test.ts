@@ -8,6 +8,7 @@ import { after, before, describe, test } from "node:test";
 import manifest from "../../../package.json" with { type: "json" };
 import { RealEngine } from "../../support/lab/realEngine.ts";
 import { createSdkProject, sdks } from "../../support/lab/sdkProjects.ts";
+import { beforeRelease } from "../../support/repetitions.ts";
 
 const program = `
 import { writeFileSync } from "node:fs";
@@ -44,7 +45,8 @@ after(() => {
 });
 
 for (const sdk of sdks) {
-  void describe(`with the ${sdk} SDK`, () => {
+  // The other files' refusals use the newest SDK.
+  void describe(`with the ${sdk} SDK`, sdk === "oldest" ? {} : beforeRelease, () => {
     let project: string;
     before(async () => {
       project = await createSdkProject(engine, sdk, program);

@@ -6,6 +6,7 @@ import { test } from "node:test";
 import { getStateResources } from "../../../scripts/cli/stack/deployment.ts";
 import type { RunResult } from "../../support/engine/standInStack.ts";
 import { volumeType } from "../../support/engine/world.ts";
+import { beforeRelease } from "../../support/repetitions.ts";
 import { ownStack } from "./ownedStack.ts";
 
 const { stack, run, succeed, refuse } = await ownStack({ size: 3 });
@@ -62,17 +63,21 @@ void test("the rules come keepDays after the backup that ends a shrink, and go w
   assert.deepEqual(listRemovedRules(), []);
 });
 
-void test("after a run of an older release, the bucket says who has left, and the days begin anew", async () => {
-  stack.world.resources.set("backups/m5/old.db", { type: "", name: "", fields: {} });
-  await changeRecord((removed) => {
-    Object.assign(removed, { run: 0, members: { m5: { run: 0, at: 0 } } });
-  });
-  assert.deepEqual(listCommands(await succeed()), ["backup"]);
-  assert.deepEqual(listRemovedRules(), []);
-  await passDays(30);
-  assert.deepEqual(listCommands(await succeed()), []);
-  assert.deepEqual(listRemovedRules(), listRules("m5"));
-});
+void test(
+  "after a run of an older release, the bucket says who has left, and the days begin anew",
+  beforeRelease,
+  async () => {
+    stack.world.resources.set("backups/m5/old.db", { type: "", name: "", fields: {} });
+    await changeRecord((removed) => {
+      Object.assign(removed, { run: 0, members: { m5: { run: 0, at: 0 } } });
+    });
+    assert.deepEqual(listCommands(await succeed()), ["backup"]);
+    assert.deepEqual(listRemovedRules(), []);
+    await passDays(30);
+    assert.deepEqual(listCommands(await succeed()), []);
+    assert.deepEqual(listRemovedRules(), listRules("m5"));
+  },
+);
 
 void test("a shrink is refused until a finished run has protected the volumes", async () => {
   const refusal = /would delete the volumes of m2 and m3.*previous size/s;

@@ -30,7 +30,8 @@ for (const [name, deletionProtection] of [
   ["protect", false],
   ["deletionProtection", true],
 ] as const) {
-  test(`with ${name} alone, no targeted destroy deletes data`, async () => {
+  const options = deletionProtection ? {} : beforeRelease;
+  test(`with ${name} alone, no targeted destroy deletes data`, options, async () => {
     await succeed({ deletionProtection }, { resourceOptions: { protect: !deletionProtection } });
     for (const end of ["Bucket::etcd-backup", "Key::etcd-key", "Volume::etcd-m1"]) {
       const args = ["--target", await findUrn(`:${end}`)];
@@ -118,15 +119,19 @@ test("a user's own child may depend on its part", beforeRelease, async () => {
   await refuse(isProtected, {}, destroy);
 });
 
-test("destroy --run-program passes once the protection is out of the state", async () => {
-  const [settings, options] = [{ deletionProtection: true }, { resourceOptions: {} }];
-  await succeed(settings, options);
-  const data = listData();
-  await unprotect();
-  await stack.pulumi("state", "delete", "--yes", await findUrn("-deletion-protection"));
-  await succeed(settings, { ...options, ...destroy, args: ["--run-program"] });
-  assert.deepEqual([listData(), stack.world.applied.size], [data, 0]);
-});
+test(
+  "destroy --run-program passes once the protection is out of the state",
+  beforeRelease,
+  async () => {
+    const [settings, options] = [{ deletionProtection: true }, { resourceOptions: {} }];
+    await succeed(settings, options);
+    const data = listData();
+    await unprotect();
+    await stack.pulumi("state", "delete", "--yes", await findUrn("-deletion-protection"));
+    await succeed(settings, { ...options, ...destroy, args: ["--run-program"] });
+    assert.deepEqual([listData(), stack.world.applied.size], [data, 0]);
+  },
+);
 
 test("five protected parts revoke a key, and notice an older program or state", async () => {
   const program: RunOptions["program"] = ({ settings, options, ...etcd }) => {

@@ -39,11 +39,8 @@ function listSequences(): { seed: number; steps: number }[] {
   const { SEED, STEPS } = process.env;
   if (!SEED && !STEPS) {
     if (allRepetitions) return [6, 59, 4015].map((seed) => ({ seed, steps: 2 }));
-    // What partialRuns.test.ts leaves out: --target-dependents, Ctrl-C and an earlier config.
-    return [
-      { seed: 6, steps: 1 },
-      { seed: 4015, steps: 2 },
-    ];
+    // What partialRuns.test.ts leaves out: Ctrl-C during a roll.
+    return [{ seed: 4015, steps: 1 }];
   }
   const [first, total] = [Number(SEED || 1), Number(STEPS || maxSequenceSteps)];
   assert.ok(Number.isInteger(first) && total >= 1, "SEED and STEPS are numbers");

@@ -10,7 +10,7 @@ import { repositoryRoot } from "../../../lab/toolchain/engine.ts";
 import { getStateResources } from "../../../scripts/cli/stack/deployment.ts";
 import { unrelatedUrn, type RunOptions } from "../../support/engine/standInStack.ts";
 import { listJobTargets, readJobCommand } from "../../support/renewals.ts";
-import { beforeRelease } from "../../support/repetitions.ts";
+import { allRepetitions, beforeRelease } from "../../support/repetitions.ts";
 import { ownStack } from "./ownedStack.ts";
 
 /** `NEWER` adds a resource that the job's checkout lacks. */
@@ -154,6 +154,7 @@ test("after a dirty update, the check stops a job that would delete, and no othe
   const broken = await check({ env: { ETCD_CLUSTER_RENEW_ONLY: "maybe" } });
   assert.match(broken.said, /1 or 0 is expected.*Nothing was renewed: the preview has failed/s);
   assert.ok(broken.failed);
+  if (!allRepetitions) return;
 
   // A clean update ends the watch, and the job's own dirty checkout does not begin another.
   await succeed({}, { env: { NEWER: "child" } });

@@ -73,7 +73,7 @@ test("`subnets` becomes the two lists without a diff, and the subnets in use are
   assert.doesNotMatch(said, /This run|SubnetIds/);
 });
 
-test("a running cluster needs no lookup", async () => {
+test("a running cluster needs no lookup", beforeRelease, async () => {
   await succeed({}, { ...withLists(["b1", "a1"], ["a2", "b2"]), ...preview, ...noChanges });
 });
 
@@ -82,19 +82,23 @@ test("a list without the subnet in use is refused", async () => {
   await refuse(/created with subnet-000000a1/, {}, withLists(["a0", "b1"], ["a2", "b2"]));
 });
 
-test("with unknown lists, a preview replaces nothing, and its saved plan holds", async () => {
-  const plan = join(stack.folder, "plan.json");
-  const env = { SOURCE: "source", PULUMI_EXPERIMENTAL: "true" };
-  const lists = withLists(["b1", "a1"], ["a2", "b2"], env);
-  const { said } = await succeed({}, { ...lists, ...preview, args: ["--save-plan", plan] });
-  assert.match(said, /privateSubnetIds is not known yet, so this preview assumes/);
-  assert.deepEqual(said.match(/\d+ to (create|replace|delete)/g), ["1 to create"]);
-  const { operations } = await succeed({}, { ...lists, args: ["--plan", plan] });
-  assert.deepEqual(
-    operations.map(({ name }) => name),
-    ["source"],
-  );
-});
+test(
+  "with unknown lists, a preview replaces nothing, and its saved plan holds",
+  beforeRelease,
+  async () => {
+    const plan = join(stack.folder, "plan.json");
+    const env = { SOURCE: "source", PULUMI_EXPERIMENTAL: "true" };
+    const lists = withLists(["b1", "a1"], ["a2", "b2"], env);
+    const { said } = await succeed({}, { ...lists, ...preview, args: ["--save-plan", plan] });
+    assert.match(said, /privateSubnetIds is not known yet, so this preview assumes/);
+    assert.deepEqual(said.match(/\d+ to (create|replace|delete)/g), ["1 to create"]);
+    const { operations } = await succeed({}, { ...lists, args: ["--plan", plan] });
+    assert.deepEqual(
+      operations.map(({ name }) => name),
+      ["source"],
+    );
+  },
+);
 
 test("an update with unknown lists is refused", async () => {
   await refuse(
@@ -107,23 +111,27 @@ test("an update with unknown lists is refused", async () => {
   );
 });
 
-test("a new cluster previews with unknown lists, and finds its zone's subnet", async () => {
-  empty();
-  const lists = withLists(["c1", "b1", "a1"], ["b2", "a2"], { SOURCE: "source" });
-  assert.match((await succeed({}, { ...lists, ...preview })).said, /NetworkInterface/);
-  await refuse(
-    /lookup of subnet-000000.. has failed.*ec2:DescribeSubnets/s,
-    {},
-    withLists(["a1"], []),
-  );
-  createSubnets("a1", "a2", "b1", "b2", "c1");
-  const { operations } = await succeed({}, lists);
-  const interfaces = operations.filter(({ type }) => type.endsWith(":NetworkInterface"));
-  assert.deepEqual(
-    interfaces.map(({ inputs }) => inputs["subnetId"]),
-    [subnet("a1")],
-  );
-});
+test(
+  "a new cluster previews with unknown lists, and finds its zone's subnet",
+  beforeRelease,
+  async () => {
+    empty();
+    const lists = withLists(["c1", "b1", "a1"], ["b2", "a2"], { SOURCE: "source" });
+    assert.match((await succeed({}, { ...lists, ...preview })).said, /NetworkInterface/);
+    await refuse(
+      /lookup of subnet-000000.. has failed.*ec2:DescribeSubnets/s,
+      {},
+      withLists(["a1"], []),
+    );
+    createSubnets("a1", "a2", "b1", "b2", "c1");
+    const { operations } = await succeed({}, lists);
+    const interfaces = operations.filter(({ type }) => type.endsWith(":NetworkInterface"));
+    assert.deepEqual(
+      interfaces.map(({ inputs }) => inputs["subnetId"]),
+      [subnet("a1")],
+    );
+  },
+);
 
 const givenAs: RunOptions["program"] = ({ EtcdCluster, Topic, pulumi, settings }) => {
   const ids = ["subnet-000000a1", "subnet-000000b1"];
@@ -149,7 +157,10 @@ for (const [LIST, message] of Object.entries({
   missing: /privateSubnetIds is "": this is not the id of a subnet/,
   circular: /privateSubnetIds: this output never resolves/,
 })) {
-  test(`a ${LIST} list is refused`, () => refuse(message, {}, { program: givenAs, env: { LIST } }));
+  const options = LIST === "secret" ? {} : beforeRelease;
+  test(`a ${LIST} list is refused`, options, () =>
+    refuse(message, {}, { program: givenAs, env: { LIST } }),
+  );
 }
 
 test("nothing depends on an unused element, whose replacement would replace members", async () => {
@@ -158,18 +169,27 @@ test("nothing depends on an unused element, whose replacement would replace memb
   assert.deepEqual(mentions, ['Topic::unused"']);
 });
 
-test("a subnet in the wrong zone gets a warning, and is refused for a new cluster", async () => {
-  const misplace = (): void => {
-    const fields = { vpcId, availabilityZone: b };
-    stack.world.resources.set(subnet("a1"), { type: "aws:ec2/subnet:Subnet", name: "a1", fields });
-  };
-  const message = /subnets\[1\].privateSubnetId: the subnet for eu-central-1a is in eu-central-1b/;
-  misplace();
-  assert.match((await succeed({}, { ...preview, ...noChanges })).said, message);
-  empty();
-  misplace();
-  await refuse(message);
-});
+test(
+  "a subnet in the wrong zone gets a warning, and is refused for a new cluster",
+  beforeRelease,
+  async () => {
+    const misplace = (): void => {
+      const fields = { vpcId, availabilityZone: b };
+      stack.world.resources.set(subnet("a1"), {
+        type: "aws:ec2/subnet:Subnet",
+        name: "a1",
+        fields,
+      });
+    };
+    const message =
+      /subnets\[1\].privateSubnetId: the subnet for eu-central-1a is in eu-central-1b/;
+    misplace();
+    assert.match((await succeed({}, { ...preview, ...noChanges })).said, message);
+    empty();
+    misplace();
+    await refuse(message);
+  },
+);
 
 test("the parts take the lists without a diff too", beforeRelease, async () => {
   empty();
@@ -182,12 +202,16 @@ test("the parts take the lists without a diff too", beforeRelease, async () => {
   assert.deepEqual(said.match(/\d+ to (create|replace|delete)/g), ["1 to create"]);
 });
 
-test("a preview gives a new bastion an unknown subnet, not the empty one on record", async () => {
-  empty();
-  createSubnets("a1", "a2", "b1", "b2");
-  await succeed({}, withLists(["a1", "b1"], []));
-  const lists = withLists(["a1", "b1"], ["a2", "b2"], { SOURCE: "source" });
-  const bastion = { create: true };
-  const { said } = await succeed({ bastion }, { ...lists, ...preview, args: ["--diff"] });
-  assert.match(said, /subnetId *: (\[unknown\]|output<string>)/);
-});
+test(
+  "a preview gives a new bastion an unknown subnet, not the empty one on record",
+  beforeRelease,
+  async () => {
+    empty();
+    createSubnets("a1", "a2", "b1", "b2");
+    await succeed({}, withLists(["a1", "b1"], []));
+    const lists = withLists(["a1", "b1"], ["a2", "b2"], { SOURCE: "source" });
+    const bastion = { create: true };
+    const { said } = await succeed({ bastion }, { ...lists, ...preview, args: ["--diff"] });
+    assert.match(said, /subnetId *: (\[unknown\]|output<string>)/);
+  },
+);

@@ -95,15 +95,19 @@ test(
   },
 );
 
-test("a refused destroy deletes only the children that depend on the cluster", async () => {
-  empty();
-  await succeed({ deletionProtection: true }, { program });
-  const refused = await run({}, { ...destroy, args: ["--continue-on-error"] });
-  assert.match(refused.said, /cannot be deleted\s+because it is protected/);
-  const mayGo = /^(unrelated|own-cluster-(dependent|both|inner))$/;
-  const others = refused.operations.filter(({ name }) => !mayGo.test(name));
-  assert.deepEqual([refused.failed, others], [true, []]);
-});
+test(
+  "a refused destroy deletes only the children that depend on the cluster",
+  beforeRelease,
+  async () => {
+    empty();
+    await succeed({ deletionProtection: true }, { program });
+    const refused = await run({}, { ...destroy, args: ["--continue-on-error"] });
+    assert.match(refused.said, /cannot be deleted\s+because it is protected/);
+    const mayGo = /^(unrelated|own-cluster-(dependent|both|inner))$/;
+    const others = refused.operations.filter(({ name }) => !mayGo.test(name));
+    assert.deepEqual([refused.failed, others], [true, []]);
+  },
+);
 
 test("a failed child stops the run before it deletes anything", beforeRelease, async () => {
   const { failed, said, operations } = await run(

@@ -4,7 +4,7 @@
  */
 
 import assert from "node:assert/strict";
-import { after, before, test } from "node:test";
+import { after, before, describe, test } from "node:test";
 import { z } from "zod";
 
 import {
@@ -23,22 +23,11 @@ import {
   type TestLab,
 } from "../../support/lab/frontSupport.ts";
 import { ProviderClient } from "../../support/lab/providerClient.ts";
+import { beforeRelease } from "../../support/repetitions.ts";
 
 let stack: StandInStack;
 let lab: TestLab;
 let provider: ProviderClient;
-
-before(async () => {
-  [stack, lab] = await Promise.all([StandInStack.create(), startTestLab()]);
-  process.env["AWS_ENDPOINT_URL"] = lab.lab.endpoint;
-  provider = await ProviderClient.start(awsProviderDefinition, { region });
-  await deployAndReadIgnoredPaths();
-});
-after(async () => {
-  provider.stop();
-  stack.remove();
-  await lab.stop();
-});
 
 async function deployAndReadIgnoredPaths(): Promise<string[]> {
   const { failed, said } = await stack.run({ size: 1 });
@@ -68,16 +57,33 @@ async function listChangesAfterTagging(keys: string[], ignored: string[]): Promi
   return Object.keys((await provider.diff(volumeType, refreshed, args, ignored)).details).sort();
 }
 
-void test("a member's volume keeps the tags of a hang, and no others", async () => {
-  tagStandInVolume({ [hungOnInstanceTagKey]: "i-1", [hungAtTimeTagKey]: "1" });
-  const keys = [hungOnInstanceTagKey, hungAtTimeTagKey, "other"];
-  assert.deepEqual(await listChangesAfterTagging(keys, await deployAndReadIgnoredPaths()), [
-    "tags.other",
-    "tagsAll.other",
-  ]);
-});
+void describe("after a refresh", beforeRelease, () => {
+  before(async () => {
+    [stack, lab] = await Promise.all([StandInStack.create(), startTestLab()]);
+    process.env["AWS_ENDPOINT_URL"] = lab.lab.endpoint;
+    provider = await ProviderClient.start(awsProviderDefinition, { region });
+    await deployAndReadIgnoredPaths();
+  });
+  after(async () => {
+    provider.stop();
+    stack.remove();
+    await lab.stop();
+  });
 
-void test("a volume that was given up keeps all its tags", async () => {
-  tagStandInVolume({ [ownerTagKeys.member]: "m1-abandoned" });
-  assert.deepEqual(await listChangesAfterTagging(["other"], await deployAndReadIgnoredPaths()), []);
+  void test("a member's volume keeps the tags of a hang, and no others", async () => {
+    tagStandInVolume({ [hungOnInstanceTagKey]: "i-1", [hungAtTimeTagKey]: "1" });
+    const keys = [hungOnInstanceTagKey, hungAtTimeTagKey, "other"];
+    assert.deepEqual(await listChangesAfterTagging(keys, await deployAndReadIgnoredPaths()), [
+      "tags.other",
+      "tagsAll.other",
+    ]);
+  });
+
+  void test("a volume that was given up keeps all its tags", async () => {
+    tagStandInVolume({ [ownerTagKeys.member]: "m1-abandoned" });
+    assert.deepEqual(
+      await listChangesAfterTagging(["other"], await deployAndReadIgnoredPaths()),
+      [],
+    );
+  });
 });

@@ -9,6 +9,7 @@ import { buildSync } from "esbuild";
 
 import { repositoryRoot } from "../../../lab/toolchain/engine.ts";
 import { RealEngine } from "../../support/lab/realEngine.ts";
+import { beforeRelease } from "../../support/repetitions.ts";
 
 /** With `fails`, the run ends in an error after the certificates, as when a member is down. */
 const contents = `
@@ -72,25 +73,33 @@ async function createStack(t: TestContext) {
   };
 }
 
-void test("a CA whose rotation was taken back stays revoked, unless it is in use again", async (t) => {
-  const up = await createStack(t);
-  const listIssuers = ({ agent, peer }: Seen) =>
-    [agent, peer].map((chain) => chain.slice(chain.lastIndexOf("-----BEGIN")));
-  const first = listIssuers(await up({ authorities: "2+1" }));
-  assert.deepEqual((await up({ fails: true }, /exit status 1/)).revokedPems, first);
-  // A failed run deletes nothing, so the same CA comes back.
-  const resumed = await up({ authorities: "2+1" });
-  assert.deepEqual([listIssuers(resumed), resumed.revokedPems], [first, []]);
-  const original = listIssuers(await up({}));
-  assert.deepEqual((await up({ authorities: "2" })).revokedPems, [...original, ...first]);
-});
+void test(
+  "a CA whose rotation was taken back stays revoked, unless it is in use again",
+  beforeRelease,
+  async (t) => {
+    const up = await createStack(t);
+    const listIssuers = ({ agent, peer }: Seen) =>
+      [agent, peer].map((chain) => chain.slice(chain.lastIndexOf("-----BEGIN")));
+    const first = listIssuers(await up({ authorities: "2+1" }));
+    assert.deepEqual((await up({ fails: true }, /exit status 1/)).revokedPems, first);
+    // A failed run deletes nothing, so the same CA comes back.
+    const resumed = await up({ authorities: "2+1" });
+    assert.deepEqual([listIssuers(resumed), resumed.revokedPems], [first, []]);
+    const original = listIssuers(await up({}));
+    assert.deepEqual((await up({ authorities: "2" })).revokedPems, [...original, ...first]);
+  },
+);
 
-void test("a client may leave with its CA, which the check knows by its real name", async (t) => {
-  const up = await createStack(t);
-  await up({ others: ["till"], authorities: "2", roots: "2" });
-  await up({ authorities: "3+2", roots: "2" }, /revokedClientKeys: \{ till: 1 \},/);
-  await up({ authorities: "3", roots: "2" });
-});
+void test(
+  "a client may leave with its CA, which the check knows by its real name",
+  beforeRelease,
+  async (t) => {
+    const up = await createStack(t);
+    await up({ others: ["till"], authorities: "2", roots: "2" });
+    await up({ authorities: "3+2", roots: "2" }, /revokedClientKeys: \{ till: 1 \},/);
+    await up({ authorities: "3", roots: "2" });
+  },
+);
 
 void test("a revocation takes all of a key's certificates, across failed runs", async (t) => {
   const up = await createStack(t);

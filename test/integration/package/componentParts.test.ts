@@ -17,6 +17,7 @@ import {
   type TestLab,
 } from "../../support/lab/frontSupport.ts";
 import { RealEngine } from "../../support/lab/realEngine.ts";
+import { beforeRelease } from "../../support/repetitions.ts";
 
 let lab: TestLab;
 let aws: Clients;
@@ -118,38 +119,46 @@ void test("another domain: the old names stay until the members have changed, an
   assert.deepEqual(await published("moving"), of("new.moving"));
 });
 
-void test("45 tags: the zone is created with ten, and one that has more keeps them", async () => {
-  const run = await stackOf("tags", names);
-  const keys = Array.from({ length: 45 }, (_, index) => `t${index + 10}`);
-  const env = {
-    DOMAIN: "tagged",
-    TAGS: JSON.stringify(Object.fromEntries(keys.map((key) => [key, "x"]))),
-  };
-  assert.equal(await run("up", env), "");
-  const [{ id: ResourceId } = { id: "" }] = await zones("tagged");
-  const zone = { ResourceType: "hostedzone", ResourceId } as const;
-  const tagged = async (): Promise<string[]> => {
-    const { ResourceTagSet } = await aws.route53.listTagsForResource(zone);
-    return (ResourceTagSet?.Tags ?? []).map(({ Key = "" }) => Key).sort();
-  };
-  assert.deepEqual(await tagged(), keys.slice(0, 10));
+void test(
+  "45 tags: the zone is created with ten, and one that has more keeps them",
+  beforeRelease,
+  async () => {
+    const run = await stackOf("tags", names);
+    const keys = Array.from({ length: 45 }, (_, index) => `t${index + 10}`);
+    const env = {
+      DOMAIN: "tagged",
+      TAGS: JSON.stringify(Object.fromEntries(keys.map((key) => [key, "x"]))),
+    };
+    assert.equal(await run("up", env), "");
+    const [{ id: ResourceId } = { id: "" }] = await zones("tagged");
+    const zone = { ResourceType: "hostedzone", ResourceId } as const;
+    const tagged = async (): Promise<string[]> => {
+      const { ResourceTagSet } = await aws.route53.listTagsForResource(zone);
+      return (ResourceTagSet?.Tags ?? []).map(({ Key = "" }) => Key).sort();
+    };
+    assert.deepEqual(await tagged(), keys.slice(0, 10));
 
-  // As a zone of an earlier release, which was given them ten at a time.
-  for (const from of [10, 20]) {
-    const AddTags = keys.slice(from, from + 10).map((Key) => ({ Key, Value: "x" }));
-    await aws.route53.changeTagsForResource({ ...zone, AddTags });
-  }
-  assert.equal(await run("refresh", env), "");
-  assert.equal(await run("up", env), "");
-  assert.deepEqual(await tagged(), keys.slice(0, 30));
-});
+    // As a zone of an earlier release, which was given them ten at a time.
+    for (const from of [10, 20]) {
+      const AddTags = keys.slice(from, from + 10).map((Key) => ({ Key, Value: "x" }));
+      await aws.route53.changeTagsForResource({ ...zone, AddTags });
+    }
+    assert.equal(await run("refresh", env), "");
+    assert.equal(await run("up", env), "");
+    assert.deepEqual(await tagged(), keys.slice(0, 30));
+  },
+);
 
-void test("a role is deleted although an eviction has given it another inline policy", async () => {
-  const run = await stackOf("role", role);
-  assert.equal(await run("up"), "");
-  const Statement = [{ Effect: "Deny", Action: "*", Resource: "*" }];
-  const PolicyDocument = JSON.stringify({ Version: "2012-10-17", Statement });
-  await aws.iam.putRolePolicy({ RoleName: "m2", PolicyName: "revoked", PolicyDocument });
-  assert.equal(await run("destroy"), "");
-  await assert.rejects(aws.iam.getRole({ RoleName: "m2" }), { name: "NoSuchEntityException" });
-});
+void test(
+  "a role is deleted although an eviction has given it another inline policy",
+  beforeRelease,
+  async () => {
+    const run = await stackOf("role", role);
+    assert.equal(await run("up"), "");
+    const Statement = [{ Effect: "Deny", Action: "*", Resource: "*" }];
+    const PolicyDocument = JSON.stringify({ Version: "2012-10-17", Statement });
+    await aws.iam.putRolePolicy({ RoleName: "m2", PolicyName: "revoked", PolicyDocument });
+    assert.equal(await run("destroy"), "");
+    await assert.rejects(aws.iam.getRole({ RoleName: "m2" }), { name: "NoSuchEntityException" });
+  },
+);

@@ -155,28 +155,32 @@ void test("deleted interfaces get their addresses back, once free", beforeReleas
   assert.equal(now[0]?.NetworkInterfaceId, old[0]?.NetworkInterfaceId);
 });
 
-void test("a rule that was put back by hand stops no run, and its remedy works", async () => {
-  const listRules = async () =>
-    ((await aws.ec2.describeSecurityGroupRules({})).SecurityGroupRules ?? []).filter(
-      ({ CidrIpv4 }) => CidrIpv4 === "10.9.0.0/16",
-    );
-  const [{ GroupId, SecurityGroupRuleId = "", CidrIpv4: CidrIp } = {}] = await listRules();
-  const revokeRule = (id: string) =>
-    aws.ec2.revokeSecurityGroupIngress({ GroupId, SecurityGroupRuleIds: [id] });
-  await revokeRule(SecurityGroupRuleId);
-  await aws.ec2.authorizeSecurityGroupIngress({
-    GroupId,
-    IpPermissions: [{ IpProtocol: "tcp", FromPort: 2379, ToPort: 2379, IpRanges: [{ CidrIp }] }],
-  });
-  const said = await run(up);
-  assert.doesNotMatch(said, /PromiseRejectionHandledWarning/);
-  const [, command = "", id = ""] =
-    /run `pulumi (.*)` right afterwards: .* --security-group-rule-ids (\S+)/.exec(said) ??
-    assert.fail(said);
-  await revokeRule(id);
-  assert.doesNotMatch(await run(`${command} --yes --skip-preview`), /same rule/);
-  assert.equal((await listRules()).length, 2);
-});
+void test(
+  "a rule that was put back by hand stops no run, and its remedy works",
+  beforeRelease,
+  async () => {
+    const listRules = async () =>
+      ((await aws.ec2.describeSecurityGroupRules({})).SecurityGroupRules ?? []).filter(
+        ({ CidrIpv4 }) => CidrIpv4 === "10.9.0.0/16",
+      );
+    const [{ GroupId, SecurityGroupRuleId = "", CidrIpv4: CidrIp } = {}] = await listRules();
+    const revokeRule = (id: string) =>
+      aws.ec2.revokeSecurityGroupIngress({ GroupId, SecurityGroupRuleIds: [id] });
+    await revokeRule(SecurityGroupRuleId);
+    await aws.ec2.authorizeSecurityGroupIngress({
+      GroupId,
+      IpPermissions: [{ IpProtocol: "tcp", FromPort: 2379, ToPort: 2379, IpRanges: [{ CidrIp }] }],
+    });
+    const said = await run(up);
+    assert.doesNotMatch(said, /PromiseRejectionHandledWarning/);
+    const [, command = "", id = ""] =
+      /run `pulumi (.*)` right afterwards: .* --security-group-rule-ids (\S+)/.exec(said) ??
+      assert.fail(said);
+    await revokeRule(id);
+    assert.doesNotMatch(await run(`${command} --yes --skip-preview`), /same rule/);
+    assert.equal((await listRules()).length, 2);
+  },
+);
 
 void test("after a refresh, changes made by hand are kept or put back", async () => {
   const { VolumeId } = await getVolume("m1");

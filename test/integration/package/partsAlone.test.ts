@@ -94,37 +94,41 @@ test("a balancer alone refuses a default tag that AWS would reject", beforeRelea
   assert.doesNotMatch(said, /aws:lb:/);
 });
 
-test("a network alone keeps its VPC and its subnets, even in a run without a preview", async () => {
-  const run = await stackOf("network", `new etcd.Network("alone", args);`);
-  const subnets = async () => {
-    const Filters = [{ Name: "tag:etcd-cluster:cluster", Values: ["alone"] }];
-    const { Subnets = [] } = await createAwsClients(lab.lab.endpoint).ec2.describeSubnets({
-      Filters,
-    });
-    return Subnets.map(({ SubnetId }) => SubnetId).sort();
-  };
-  assert.match(await run("preview"), /^ok[^]*aws:ec2:Vpc alone create/);
-  assert.match(await run(up, { zones: [`${region}a`, `${region}b`] }), /^ok/);
-  const before = await subnets();
-  assert.equal(before.length, 4);
-  // A run with a wrong argument does not make it forget.
-  assert.match(await run(up, { zone: "a" }), /^failed[^]*no such argument/);
-  const existingNetwork = {
-    vpcId: "vpc-01234567",
-    subnets: [{ zone: `${region}a`, privateSubnetId: "subnet-01234567" }],
-  };
-  assert.match(
-    await run(up, { existingNetwork }),
-    /^failed[^]*existingNetwork.vpcId is "vpc-01234567"/,
-  );
-  const refused = await run(up, { vpcCidr: "10.50.0.0/16" });
-  assert.match(
-    refused,
-    /^failed[^]*vpcCidr is "10.50.0.0\/16": the cluster was created with 10.42/,
-  );
-  assert.match(await run(`${up} --expect-no-changes`, { zones: [`${region}b`] }), /^ok/);
-  assert.deepEqual(await subnets(), before);
-});
+test(
+  "a network alone keeps its VPC and its subnets, even in a run without a preview",
+  beforeRelease,
+  async () => {
+    const run = await stackOf("network", `new etcd.Network("alone", args);`);
+    const subnets = async () => {
+      const Filters = [{ Name: "tag:etcd-cluster:cluster", Values: ["alone"] }];
+      const { Subnets = [] } = await createAwsClients(lab.lab.endpoint).ec2.describeSubnets({
+        Filters,
+      });
+      return Subnets.map(({ SubnetId }) => SubnetId).sort();
+    };
+    assert.match(await run("preview"), /^ok[^]*aws:ec2:Vpc alone create/);
+    assert.match(await run(up, { zones: [`${region}a`, `${region}b`] }), /^ok/);
+    const before = await subnets();
+    assert.equal(before.length, 4);
+    // A run with a wrong argument does not make it forget.
+    assert.match(await run(up, { zone: "a" }), /^failed[^]*no such argument/);
+    const existingNetwork = {
+      vpcId: "vpc-01234567",
+      subnets: [{ zone: `${region}a`, privateSubnetId: "subnet-01234567" }],
+    };
+    assert.match(
+      await run(up, { existingNetwork }),
+      /^failed[^]*existingNetwork.vpcId is "vpc-01234567"/,
+    );
+    const refused = await run(up, { vpcCidr: "10.50.0.0/16" });
+    assert.match(
+      refused,
+      /^failed[^]*vpcCidr is "10.50.0.0\/16": the cluster was created with 10.42/,
+    );
+    assert.match(await run(`${up} --expect-no-changes`, { zones: [`${region}b`] }), /^ok/);
+    assert.deepEqual(await subnets(), before);
+  },
+);
 
 test("a bucket alone keeps its name, even in a run without a preview", async () => {
   const run = await stackOf(

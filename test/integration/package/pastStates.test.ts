@@ -20,6 +20,7 @@ import {
   type TestLab,
 } from "../../support/lab/frontSupport.ts";
 import { RealEngine } from "../../support/lab/realEngine.ts";
+import { beforeRelease } from "../../support/repetitions.ts";
 import {
   bucketOf,
   pastFolder,
@@ -151,23 +152,27 @@ void describe("a new version changes no cluster by accident", () => {
   }
 });
 
-void test("another rootVolumeSizeGiB is for new machines: the bastion keeps its disk, which could not shrink", async () => {
-  const release = "5541cc0";
-  const steps = await previewOver(readPast(`${release}.json`), {
-    "etcd-cluster:rootVolumeSizeGiB": 10,
-  });
-  const templates = steps.filter(({ urn }) => urn.includes(":LaunchTemplate::"));
-  assert.deepEqual(templates.map(isBootScriptUpdate), [false, false, false]);
-  assert.deepEqual(
-    steps
-      .filter((step) => !isExpected(release, step))
-      .map(({ op, urn }) => [op, ...kindAndName(urn)].join(" "))
-      .sort(),
-    ["aws:autoscaling/group:Group", "aws:ec2/launchTemplate:LaunchTemplate"].flatMap((type) =>
-      ["m1", "m2", "m3"].map((member) => `update ${type} etcd-${member}`),
-    ),
-  );
-});
+void test(
+  "another rootVolumeSizeGiB is for new machines: the bastion keeps its disk, which could not shrink",
+  beforeRelease,
+  async () => {
+    const release = "5541cc0";
+    const steps = await previewOver(readPast(`${release}.json`), {
+      "etcd-cluster:rootVolumeSizeGiB": 10,
+    });
+    const templates = steps.filter(({ urn }) => urn.includes(":LaunchTemplate::"));
+    assert.deepEqual(templates.map(isBootScriptUpdate), [false, false, false]);
+    assert.deepEqual(
+      steps
+        .filter((step) => !isExpected(release, step))
+        .map(({ op, urn }) => [op, ...kindAndName(urn)].join(" "))
+        .sort(),
+      ["aws:autoscaling/group:Group", "aws:ec2/launchTemplate:LaunchTemplate"].flatMap((type) =>
+        ["m1", "m2", "m3"].map((member) => `update ${type} etcd-${member}`),
+      ),
+    );
+  },
+);
 
 /**
  * Everything that a preview of today's program over this cluster would change, with these settings
