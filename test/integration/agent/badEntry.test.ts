@@ -11,12 +11,13 @@ import { listVolumeLogs } from "../../../scripts/cli/recovery/volumes.ts";
 import { fakeMountedVolume, installStubs } from "../../support/agent/agentMachine.ts";
 import { ensureEtcdRelease, UpkeepCluster } from "../../support/agent/upkeepCluster.ts";
 import { until } from "../../support/poll.ts";
+import { beforeRelease } from "../../support/repetitions.ts";
 
-for (const [size, release] of [
-  [3, undefined],
-  [1, await ensureEtcdRelease("3.5.36")],
+for (const [size, release, options] of [
+  [3, undefined, {}],
+  [1, await ensureEtcdRelease("3.5.36"), beforeRelease],
 ] as const) {
-  it(`with ${size} members, the cut log has every acknowledged write`, async (context) => {
+  it(`with ${size} members, the cut log has every acknowledged write`, options, async (context) => {
     const cluster = new UpkeepCluster(size, 2 ** 25, {}, release);
     context.after(() => cluster.stop());
     await cluster.start();

@@ -77,7 +77,8 @@ function boot(timeoutSeconds = scaleDeadline(20), ...args: readonly string[]) {
     timeout: scaleDeadline(60_000),
     all: true,
     env: {
-      PATH: `${join(base, "bin")}:${process.env["PATH"] ?? ""}`,
+      // The system's python3 starts several times faster than a version manager's shim.
+      PATH: `${join(base, "bin")}:/usr/bin:${process.env["PATH"] ?? ""}`,
       ETCD_BOOT_ROOT: root,
       ETCD_BOOT_METADATA: `${origin}/latest`,
       ETCD_BOOT_STORAGE: origin,

@@ -16,6 +16,7 @@ import { ensureEtcdRelease, UpkeepCluster } from "../../support/agent/upkeepClus
 import { scaleDeadline } from "../../support/deadline.ts";
 import { allocateAddress } from "../../support/etcd/addresses.ts";
 import { eventually, until } from "../../support/poll.ts";
+import { beforeRelease } from "../../support/repetitions.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "etcd-connections-"));
 after(() => {
@@ -60,7 +61,7 @@ describe("a client that redials", () => {
     return { address, clients, untilConnected };
   }
 
-  test("is not counted as left open: 2,000 clients, ten times", async (t) => {
+  test("is not counted as left open: 2,000 clients, ten times", beforeRelease, async (t) => {
     const { address, untilConnected } = await connectClients(t, 2000);
     const failures: string[] = [];
     for (let round = 1; round <= 10; round += 1) {

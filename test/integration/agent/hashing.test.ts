@@ -12,6 +12,7 @@ import { scaleDeadline } from "../../support/deadline.ts";
 import { eventually } from "../../support/poll.ts";
 import { config } from "../../unit/agent/config.ts";
 import { marker, present } from "../../unit/agent/facts.ts";
+import { beforeRelease } from "../../support/repetitions.ts";
 
 const cluster = new UpkeepCluster(3, 2 ** 28);
 const names = cluster.members.map(({ name }) => name);
@@ -110,24 +111,33 @@ describe("hashing a large database", { timeout: scaleDeadline(400_000) }, () => 
     await assertNewHashes(1);
   });
 
-  it("is prepared on the other members before etcd starts, without waiting for ever", async () => {
-    const { exitCode, stderr } = await cluster.agent("m2", "preload");
-    assert.equal(exitCode, 0);
-    assert.deepEqual(stderr.match(/^the database .*/gm), [
-      "the database of m3 may not be in memory: its agent has not confirmed that within 11 s",
-    ]);
-  });
+  it(
+    "is prepared on the other members before etcd starts, without waiting for ever",
+    beforeRelease,
+    async () => {
+      const { exitCode, stderr } = await cluster.agent("m2", "preload");
+      assert.equal(exitCode, 0);
+      assert.deepEqual(stderr.match(/^the database .*/gm), [
+        "the database of m3 may not be in memory: its agent has not confirmed that within 11 s",
+      ]);
+    },
+  );
 
-  it("moves the leadership away from a member that may have to read from disk", async () => {
-    await agents.get("m1")?.stop();
-    setSharedExpiry(0);
-    const leader = await cluster.leader();
-    await verify();
-    assert.notEqual(await cluster.leader(), leader);
-    await assertNewHashes(1);
-  });
+  it(
+    "moves the leadership away from a member that may have to read from disk",
+    beforeRelease,
+    async () => {
+      await agents.get("m1")?.stop();
+      setSharedExpiry(0);
+      const leader = await cluster.leader();
+      await verify();
+      assert.notEqual(await cluster.leader(), leader);
+      await assertNewHashes(1);
+    },
+  );
 
   it("an agent whose certificate etcd refuses still learns whether there is a quorum", async () => {
+    await agents.get("m1")?.stop();
     const { certificate, key } = await (await createTestCa("stranger")).sign("agent", []);
     writeFileSync(join(cluster.root("m1"), "etc/etcd/pki/agent.crt"), certificate);
     writeFileSync(join(cluster.root("m1"), "etc/etcd/pki/agent.key"), key);

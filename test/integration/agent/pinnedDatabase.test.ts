@@ -10,6 +10,7 @@ import type { Etcd3 } from "etcd3";
 import type { KeyspaceUsage } from "../../../components/contract/api/usage.ts";
 import { forEachMinor } from "../../support/etcd/etcdPrograms.ts";
 import { until } from "../../support/poll.ts";
+import { beforeRelease } from "../../support/repetitions.ts";
 
 const base = mkdtempSync(join(tmpdir(), "etcd-pinned-"));
 after(() => {
@@ -135,7 +136,7 @@ await forEachMinor((version, programs) => {
     assert.ok(hasDefragmented);
   });
 
-  it("gives up before the pages that it keeps raise NOSPACE", async () => {
+  it("gives up before the pages that it keeps raise NOSPACE", beforeRelease, async () => {
     await writeAllKeys(client, 5000);
     await cluster.etcdctl("m1", "defrag", "--command-timeout=30s");
     const quotaBytes = Number((await client.maintenance.status()).dbSize) + 12 * 2 ** 20;

@@ -10,6 +10,7 @@ import { RebootedMachine } from "../../support/agent/rebootedMachine.ts";
 import { createTestCa } from "../../support/agent/testCertificates.ts";
 import { UpkeepCluster } from "../../support/agent/upkeepCluster.ts";
 import { bucketKeys } from "../../../components/contract/names/storage.ts";
+import { beforeRelease } from "../../support/repetitions.ts";
 
 const cluster = new UpkeepCluster(1, 2 ** 28);
 await cluster.start();
@@ -20,6 +21,7 @@ const start = (machine: RebootedMachine) => machine.bootUntil(() => machine.coun
 const readState = (machine: RebootedMachine) => machine.read("run/etcd-cluster/state.json");
 const data = "var/lib/etcd/data/etcd-cluster";
 const assetTag = "sys/class/dmi/id/board_asset_tag";
+const readRecord = "GET /test-bucket/control/cluster.json";
 const issueCertificate = async () => (await (await createTestCa("ca")).sign("app", [])).certificate;
 
 function rebootWithoutS3() {
@@ -33,12 +35,13 @@ await start(recorded);
 
 describe("etcd starts", { concurrency: 3 }, () => {
   it("after calls that were recorded", () => {
-    assert.ok(recorded.cloud.seen.has("GET /test-bucket/control/cluster.json"));
+    assert.ok(recorded.cloud.seen.has(readRecord));
   });
 
   for (const call of [...recorded.cloud.seen, "every call"]) {
     for (const fault of ["hangs", 403, 503] as const) {
-      it(`if ${call}: ${fault}`, async () => {
+      const isMainCase = fault === "hangs" && [readRecord, "every call"].includes(call);
+      it(`if ${call}: ${fault}`, isMainCase ? {} : beforeRelease, async () => {
         const machine = served.reboot();
         machine.cloud.chooseFault = (each) =>
           [each, "every call"].includes(call) ? fault : undefined;
@@ -47,7 +50,7 @@ describe("etcd starts", { concurrency: 3 }, () => {
     }
   }
 
-  it("without a write to the root disk", async () => {
+  it("without a write to the root disk", beforeRelease, async () => {
     const machine = served.reboot();
     const listFiles = () =>
       String(
@@ -60,13 +63,13 @@ describe("etcd starts", { concurrency: 3 }, () => {
     assert.equal(listFiles(), before);
   });
 
-  it("by the metadata service's word, on hardware that shows no id", async () => {
+  it("by the metadata service's word, on hardware that shows no id", beforeRelease, async () => {
     const machine = rebootWithoutS3();
     machine.write(assetTag, "Not Specified\n");
     await start(machine);
   });
 
-  it("on a new machine, although S3 refuses to list attestations", async () => {
+  it("on a new machine, although S3 refuses to list attestations", beforeRelease, async () => {
     const machine = served.reboot();
     machine.write(assetTag, "i-00000002\n");
     machine.cloud.chooseFault = (call) => (call.includes("attest") ? 503 : undefined);

@@ -32,6 +32,7 @@ import { scaleDeadline } from "../../support/deadline.ts";
 import { EtcdProcesses } from "../../support/etcd/etcdProcesses.ts";
 import { ensureDefaultEtcd } from "../../support/etcd/etcdPrograms.ts";
 import { FakeS3 } from "../../support/agent/fakeS3.ts";
+import { beforeRelease } from "../../support/repetitions.ts";
 
 const base = mkdtempSync(join(tmpdir(), "etcd-recovery-"));
 const bump = 1_000_000_000;
@@ -123,15 +124,19 @@ describe("from a roll call to the next generation", { timeout: scaleDeadline(600
     await rounds("m2", ["attest"]);
   };
 
-  it("a notice that the bucket refuses does not hold up the recovery, and is stored after it", async () => {
-    await attestAroundSurvivor();
-    s3.refuse = (key) => key.includes("/.losses/") && record().generation === 1;
-    await rounds("m3", ["propose"]);
-    assert.equal(record().generation, 2);
-    assert.equal((await readNotices()).length, 1);
-  });
+  it(
+    "a notice that the bucket refuses does not hold up the recovery, and is stored after it",
+    beforeRelease,
+    async () => {
+      await attestAroundSurvivor();
+      s3.refuse = (key) => key.includes("/.losses/") && record().generation === 1;
+      await rounds("m3", ["propose"]);
+      assert.equal(record().generation, 2);
+      assert.equal((await readNotices()).length, 1);
+    },
+  );
 
-  it("an operator's restore leaves no notice", async () => {
+  it("an operator's restore leaves no notice", beforeRelease, async () => {
     await attestAroundSurvivor();
     const m3 = machine("m3");
     await m3.round({ action: { kind: "idle" } });
@@ -344,20 +349,24 @@ describe("from a roll call to the next generation", { timeout: scaleDeadline(600
     await rounds("m1", ["restore"]);
   });
 
-  it("a source is not prepared and uploaded again because S3 is busy when it is read back", async () => {
-    give(machine("m3"));
-    put(buildRollCallRecord());
-    await rounds("m3", ["hold", "attest"]);
-    await rounds("m1", ["attest"]);
-    await rounds("m2", ["attest"]);
-    let refusals = 5;
-    s3.refuse = (key) =>
-      key.startsWith("control/sources/") && s3.objects.has(key) && refusals-- > 0;
-    await rounds("m3", ["propose"]);
-    assert.ok(refusals < 0);
-    const sources = s3.puts.filter((key) => key.startsWith("control/sources/"));
-    assert.deepEqual(sources, [(record().source as { key: string }).key]);
-  });
+  it(
+    "a source is not prepared and uploaded again because S3 is busy when it is read back",
+    beforeRelease,
+    async () => {
+      give(machine("m3"));
+      put(buildRollCallRecord());
+      await rounds("m3", ["hold", "attest"]);
+      await rounds("m1", ["attest"]);
+      await rounds("m2", ["attest"]);
+      let refusals = 5;
+      s3.refuse = (key) =>
+        key.startsWith("control/sources/") && s3.objects.has(key) && refusals-- > 0;
+      await rounds("m3", ["propose"]);
+      assert.ok(refusals < 0);
+      const sources = s3.puts.filter((key) => key.startsWith("control/sources/"));
+      assert.deepEqual(sources, [(record().source as { key: string }).key]);
+    },
+  );
 
   it("a record that one member changed without a quorum is corrected, and the data stays", async () => {
     const m3 = machine("m3");

@@ -29,6 +29,7 @@ import { EtcdProcesses, type Member } from "../../support/etcd/etcdProcesses.ts"
 import { ensureDefaultEtcd } from "../../support/etcd/etcdPrograms.ts";
 import { FakeS3 } from "../../support/agent/fakeS3.ts";
 import { until } from "../../support/poll.ts";
+import { beforeRelease } from "../../support/repetitions.ts";
 
 const base = mkdtempSync(join(tmpdir(), "etcd-short-log-"));
 const keys = Array.from({ length: 30 }, (_, n) => `key-${String(n).padStart(2, "0")}`);
@@ -143,15 +144,22 @@ describe("a database that is ahead of its log", { timeout: scaleDeadline(600_000
     return listed.split("\n").filter((key) => key !== "");
   }
 
-  for (const folder of ["data", "set-aside-1-2026-01-02T030405.678Z"]) {
-    it(`a log in ${folder} that lost its end: the next generation has the database's writes`, async () => {
-      truncateSync(...placeOf(give(m1, newer, folder), "key-10"));
-      await callTheRoll();
-      assert.equal((await m1.round()).kind, "propose");
-      assert.deepEqual(await keysOfNextGeneration(), keys);
-    });
+  for (const [folder, withShortLog, withoutLog] of [
+    ["data", {}, beforeRelease],
+    ["set-aside-1-2026-01-02T030405.678Z", beforeRelease, {}],
+  ] as const) {
+    it(
+      `a log in ${folder} that lost its end: the next generation has the database's writes`,
+      withShortLog,
+      async () => {
+        truncateSync(...placeOf(give(m1, newer, folder), "key-10"));
+        await callTheRoll();
+        assert.equal((await m1.round()).kind, "propose");
+        assert.deepEqual(await keysOfNextGeneration(), keys);
+      },
+    );
 
-    it(`no log at all in ${folder}: the same`, async () => {
+    it(`no log at all in ${folder}: the same`, withoutLog, async () => {
       rmSync(logOf(give(m1, newer, folder)), { recursive: true });
       await callTheRoll();
       assert.equal((await m1.round()).kind, "propose");
@@ -175,28 +183,32 @@ describe("a database that is ahead of its log", { timeout: scaleDeadline(600_000
     assert.deepEqual(await keysOfNextGeneration(), keys);
   });
 
-  for (const [where, offsetIn] of [
-    ["in the middle", (data: string) => placeOf(data, "key-10")[1]],
-    ["before its first entry", () => 30],
+  for (const [where, offsetIn, options] of [
+    ["in the middle", (data: string) => placeOf(data, "key-10")[1], {}],
+    ["before its first entry", () => 30, beforeRelease],
   ] as const) {
-    it(`a log with a wrong byte ${where}: the older copy does not win, and an operator gets all writes`, async () => {
-      const data = give(m1, newer);
-      const whole = await readWal(data);
-      const [file] = placeOf(data, "");
-      const bytes = readFileSync(file);
-      const offset = offsetIn(data);
-      bytes.writeUInt8(bytes.readUInt8(offset) ^ 1, offset);
-      writeFileSync(file, bytes);
-      await callTheRoll();
-      const action = await m1.round();
-      assert.equal(action.kind, "propose");
-      assert.deepEqual(action.source, {
-        kind: "own",
-        rank: { generation: 1, term: Number(whole.term), index: Number(whole.index) },
-      });
-      assert.partialDeepStrictEqual(await m1.round(), { name: "survivor" });
-      await m1.chooseDamaged(action);
-      assert.deepEqual(await keysOfNextGeneration(), keys);
-    });
+    it(
+      `a log with a wrong byte ${where}: the older copy does not win, and an operator gets all writes`,
+      options,
+      async () => {
+        const data = give(m1, newer);
+        const whole = await readWal(data);
+        const [file] = placeOf(data, "");
+        const bytes = readFileSync(file);
+        const offset = offsetIn(data);
+        bytes.writeUInt8(bytes.readUInt8(offset) ^ 1, offset);
+        writeFileSync(file, bytes);
+        await callTheRoll();
+        const action = await m1.round();
+        assert.equal(action.kind, "propose");
+        assert.deepEqual(action.source, {
+          kind: "own",
+          rank: { generation: 1, term: Number(whole.term), index: Number(whole.index) },
+        });
+        assert.partialDeepStrictEqual(await m1.round(), { name: "survivor" });
+        await m1.chooseDamaged(action);
+        assert.deepEqual(await keysOfNextGeneration(), keys);
+      },
+    );
   }
 });

@@ -34,6 +34,7 @@ import { scaleDeadline } from "../../support/deadline.ts";
 import { EtcdProcesses, type Member } from "../../support/etcd/etcdProcesses.ts";
 import { forEachMinor } from "../../support/etcd/etcdPrograms.ts";
 import { eventually } from "../../support/poll.ts";
+import { allRepetitions, beforeRelease } from "../../support/repetitions.ts";
 
 const base = mkdtempSync(join(tmpdir(), "etcd-survivor-"));
 after(() => {
@@ -41,7 +42,7 @@ after(() => {
 });
 
 const silent = (): void => undefined;
-const trials = Number(process.env["SURVIVOR_TRIALS"] ?? 4);
+const trials = Number(process.env["SURVIVOR_TRIALS"] ?? (allRepetitions ? 4 : 2));
 const options = ["--strict-reconfig-check=false", "--snapshot-count", "25"];
 
 /** Hashes of all files, to see that nothing was altered. */
@@ -170,43 +171,47 @@ await forEachMinor((version, programs) => {
     await etcd.stop(next, "SIGKILL");
   });
 
-  it("a learner's data, and a removed member's: etcd alone panics, the agent gets everything", async () => {
-    const members = await etcd.form(["d", "e", "f"], options);
-    const [first, second, removed] = members;
-    assert.ok(first !== undefined && second !== undefined && removed !== undefined);
-    for (let n = 0; n < 40; n += 1) await etcd.put(first, `key-${n}`, "before");
-    const learner = etcd.member("g");
-    const add = ["--learner", `--peer-urls=${learner.peerUrl}`];
-    await etcd.etcdctl(first, "member", "add", "g", ...add);
-    etcd.start(learner, [...members, learner], "existing", options);
-    await etcd.caughtUp(learner, first);
-    // With the second down the removal needs the removed member's own disk: otherwise its peers may
-    // turn it away before it has the entry.
-    await etcd.stop(second, "SIGKILL");
-    const removedId = (await readWal(removed.data)).memberId ?? "";
-    await etcd.leading([first, removed]);
-    await etcd.etcdctl(first, "member", "remove", removedId);
-    etcd.start(second, members, "existing", options);
-    await etcd.exit(removed);
-    const others = members.filter((each) => each !== removed);
-    await etcd.put(await etcd.leading(others), "key-last", "after the removal");
-    await etcd.caughtUp(learner, first);
-    for (const member of [...others, learner]) await etcd.stop(member, "SIGKILL");
+  it(
+    "a learner's data, and a removed member's: etcd alone panics, the agent gets everything",
+    beforeRelease,
+    async () => {
+      const members = await etcd.form(["d", "e", "f"], options);
+      const [first, second, removed] = members;
+      assert.ok(first !== undefined && second !== undefined && removed !== undefined);
+      for (let n = 0; n < 40; n += 1) await etcd.put(first, `key-${n}`, "before");
+      const learner = etcd.member("g");
+      const add = ["--learner", `--peer-urls=${learner.peerUrl}`];
+      await etcd.etcdctl(first, "member", "add", "g", ...add);
+      etcd.start(learner, [...members, learner], "existing", options);
+      await etcd.caughtUp(learner, first);
+      // With the second down the removal needs the removed member's own disk: otherwise its peers may
+      // turn it away before it has the entry.
+      await etcd.stop(second, "SIGKILL");
+      const removedId = (await readWal(removed.data)).memberId ?? "";
+      await etcd.leading([first, removed]);
+      await etcd.etcdctl(first, "member", "remove", removedId);
+      etcd.start(second, members, "existing", options);
+      await etcd.exit(removed);
+      const others = members.filter((each) => each !== removed);
+      await etcd.put(await etcd.leading(others), "key-last", "after the removal");
+      await etcd.caughtUp(learner, first);
+      for (const member of [...others, learner]) await etcd.stop(member, "SIGKILL");
 
-    for (const member of [learner, removed]) {
-      const log = await readWal(member.data);
-      assert.equal(log.votersAtLast.includes(log.memberId ?? ""), false, member.name);
-      assert.match(await forced(etcd, member), /removed all voters|permanently removed/);
-      const next = await restored((await recover(member)).file, `next-${member.name}`);
-      const there = await keysOf(next);
-      for (let n = 0; n < 40; n += 1) assert.ok(there.has(`key-${n}`), `key-${n}`);
-      assert.equal(there.has("key-last"), member === learner);
-      const list = await etcd.etcdctl(next, "member", "list");
-      assert.equal(list.split("\n").length, 1);
-      await etcd.put(next, "after", "1");
-      await etcd.stop(next, "SIGKILL");
-    }
-  });
+      for (const member of [learner, removed]) {
+        const log = await readWal(member.data);
+        assert.equal(log.votersAtLast.includes(log.memberId ?? ""), false, member.name);
+        assert.match(await forced(etcd, member), /removed all voters|permanently removed/);
+        const next = await restored((await recover(member)).file, `next-${member.name}`);
+        const there = await keysOf(next);
+        for (let n = 0; n < 40; n += 1) assert.ok(there.has(`key-${n}`), `key-${n}`);
+        assert.equal(there.has("key-last"), member === learner);
+        const list = await etcd.etcdctl(next, "member", "list");
+        assert.equal(list.split("\n").length, 1);
+        await etcd.put(next, "after", "1");
+        await etcd.stop(next, "SIGKILL");
+      }
+    },
+  );
 
   it("a CORRUPT alarm for an unknown id is restored with the data, and can be listed and disarmed", async () => {
     const [only] = await etcd.form(["h"]);
@@ -310,7 +315,7 @@ await forEachMinor((version, programs) => {
       await assert.rejects(check(15, 0, starved), /could not be checked/);
       assert.match((await check(15, 0x40, starved)) ?? "", /^page \d+ claims \d+ bytes$/);
       // Takes seconds, of which the processor is busy.
-      if (version !== defaultLabEtcdVersion) return;
+      if (!allRepetitions || version !== defaultLabEtcdVersion) return;
       assert.equal(await check(15, 0x40), "etcdutl did not reach the end of its pages");
     },
   );

@@ -17,6 +17,7 @@ import { UpkeepCluster } from "../../support/agent/upkeepCluster.ts";
 import { startArchivedCluster } from "../../support/etcd/archivedCluster.ts";
 import { forEachMinor } from "../../support/etcd/etcdPrograms.ts";
 import { eventually } from "../../support/poll.ts";
+import { beforeRelease } from "../../support/repetitions.ts";
 
 const replaceAll = '\ndel "" --prefix\nput /a 2\nput /b 2\nput /c 2\n\n\n';
 const getAll = ["get", "--prefix", "/"];
@@ -132,27 +133,31 @@ describe("the agent", () => {
     assert.equal(await etcdctl(...getAll), allKeys);
   });
 
-  it("compacts from a follower while the leader's agent is down, under access control", async (context) => {
-    const cluster = new UpkeepCluster(3, 2 ** 22);
-    cluster.desiredEnvironment["ETCD_AGENT_RETENTION_MINUTES"] = "0.1";
-    const agents: BootedAgent[] = [];
-    context.after(async () => {
-      for (const agent of agents) await agent.stop();
-      await cluster.stop();
-    });
-    await cluster.start();
-    const leader = await cluster.leader();
-    const etcdctl = (...args: string[]) => cluster.etcdctl(leader, ...args);
-    await etcdctl("put", "/a", "1");
-    await cluster.transact(leader, replaceAll);
-    cluster.desire({ enabled: true, users: [] });
-    await cluster.upkeep(leader);
-    assert.match(await etcdctl("auth", "status"), /Status: true/);
-    agents.push(new BootedAgent(cluster, leader === "m1" ? "m2" : "m1"));
-    await eventually(() => assert.rejects(etcdctl("get", "x", "--rev=1"), /been compacted/), 120);
-    assert.equal(await etcdctl(...getAll, "--rev=2"), "/a\n1");
-    assert.equal(await etcdctl(...getAll), allKeys);
-  });
+  it(
+    "compacts from a follower while the leader's agent is down, under access control",
+    beforeRelease,
+    async (context) => {
+      const cluster = new UpkeepCluster(3, 2 ** 22);
+      cluster.desiredEnvironment["ETCD_AGENT_RETENTION_MINUTES"] = "0.1";
+      const agents: BootedAgent[] = [];
+      context.after(async () => {
+        for (const agent of agents) await agent.stop();
+        await cluster.stop();
+      });
+      await cluster.start();
+      const leader = await cluster.leader();
+      const etcdctl = (...args: string[]) => cluster.etcdctl(leader, ...args);
+      await etcdctl("put", "/a", "1");
+      await cluster.transact(leader, replaceAll);
+      cluster.desire({ enabled: true, users: [] });
+      await cluster.upkeep(leader);
+      assert.match(await etcdctl("auth", "status"), /Status: true/);
+      agents.push(new BootedAgent(cluster, leader === "m1" ? "m2" : "m1"));
+      await eventually(() => assert.rejects(etcdctl("get", "x", "--rev=1"), /been compacted/), 120);
+      assert.equal(await etcdctl(...getAll, "--rev=2"), "/a\n1");
+      assert.equal(await etcdctl(...getAll), allKeys);
+    },
+  );
 
   it("stores a backup that lacks keys, and leaves one notice", async (context) => {
     const cluster = new UpkeepCluster(3, 2 ** 22);
@@ -188,35 +193,39 @@ describe("the agent", () => {
   });
 });
 
-it("the runbook brings the keys back, and keeps later writes and deletes", async (context) => {
-  const cluster = await startArchivedCluster();
-  context.after(() => cluster.stop());
-  const { etcd, member } = cluster;
-  const run = async (...args: string[]): Promise<string> => {
+it(
+  "the runbook brings the keys back, and keeps later writes and deletes",
+  beforeRelease,
+  async (context) => {
+    const cluster = await startArchivedCluster();
+    context.after(() => cluster.stop());
+    const { etcd, member } = cluster;
+    const run = async (...args: string[]): Promise<string> => {
+      await cluster.uploaded();
+      const { exitCode, stdout, stderr } = await cluster.run(args);
+      assert.equal(exitCode, 0, stderr);
+      return stdout;
+    };
+    // The large value keeps a replay from pruning, which would hide the bug from it.
+    for (const key of ["/a", "/b"]) await cluster.put(key, "1");
+    const ballast = `put ballast ${"v".repeat(500_000)}\nput`;
+    await etcd.pipeToEtcdctl(replaceAll.replace("put", ballast), member, "txn");
     await cluster.uploaded();
-    const { exitCode, stdout, stderr } = await cluster.run(args);
-    assert.equal(exitCode, 0, stderr);
-    return stdout;
-  };
-  // The large value keeps a replay from pruning, which would hide the bug from it.
-  for (const key of ["/a", "/b"]) await cluster.put(key, "1");
-  const ballast = `put ballast ${"v".repeat(500_000)}\nput`;
-  await etcd.pipeToEtcdctl(replaceAll.replace("put", ballast), member, "txn");
-  await cluster.uploaded();
-  await cluster.uploaderRounds(2);
-  await etcd.etcdctl(member, "compact", "4", "--physical");
-  await cluster.restart();
-  assert.equal(await etcd.etcdctl(member, ...getAll), "/c\n2");
-  // This backup has the transaction's revision and lacks the keys, so the runbook goes by time.
-  await cluster.backUp();
-  await Promise.all(Array.from({ length: 1000 }, () => cluster.put("other", "")));
-  await etcd.pipeToEtcdctl('version("/b") = "0"\n\nput /b later\n\n\n', member, "txn");
-  await etcd.etcdctl(member, "del", "/c");
+    await cluster.uploaderRounds(2);
+    await etcd.etcdctl(member, "compact", "4", "--physical");
+    await cluster.restart();
+    assert.equal(await etcd.etcdctl(member, ...getAll), "/c\n2");
+    // This backup has the transaction's revision and lacks the keys, so the runbook goes by time.
+    await cluster.backUp();
+    await Promise.all(Array.from({ length: 1000 }, () => cluster.put("other", "")));
+    await etcd.pipeToEtcdctl('version("/b") = "0"\n\nput /b later\n\n\n', member, "txn");
+    await etcd.etcdctl(member, "del", "/c");
 
-  const history = await run("history", "--prefix", "/", "--since", "5h", "--each-key");
-  const time = /^4 +(?:\S+\.\.)?(\S+)/m.exec(history)?.[1] ?? assert.fail(history);
-  await run("revert", "--prefix", "/", "--at", time, "--only-missing", "--confirm", "dev");
-  const deleted = /^1006 .* delete +(\S+)$/m.exec(history)?.[1] ?? assert.fail(history);
-  await etcd.etcdctl(member, "del", deleted);
-  assert.equal(await etcd.etcdctl(member, ...getAll), "/a\n2\n/b\nlater");
-});
+    const history = await run("history", "--prefix", "/", "--since", "5h", "--each-key");
+    const time = /^4 +(?:\S+\.\.)?(\S+)/m.exec(history)?.[1] ?? assert.fail(history);
+    await run("revert", "--prefix", "/", "--at", time, "--only-missing", "--confirm", "dev");
+    const deleted = /^1006 .* delete +(\S+)$/m.exec(history)?.[1] ?? assert.fail(history);
+    await etcd.etcdctl(member, "del", deleted);
+    assert.equal(await etcd.etcdctl(member, ...getAll), "/a\n2\n/b\nlater");
+  },
+);

@@ -18,6 +18,7 @@ import { EtcdProcesses } from "../../support/etcd/etcdProcesses.ts";
 import { forEachMinor } from "../../support/etcd/etcdPrograms.ts";
 import { Machine, newKeys, newTree, type Keys, type Trees } from "../../support/etcd/tlsMachine.ts";
 import { waitFor } from "../../support/poll.ts";
+import { allRepetitions } from "../../support/repetitions.ts";
 
 const ports = { client: 2379, peer: 2380 } as const;
 
@@ -164,7 +165,7 @@ await forEachMinor((version, programs) => {
     assert.ok(own !== undefined);
     const knocks = knocking(m1, caller(1, 1));
     t.after(() => knocks.end());
-    for (let round = 0; round < 20; round += 1) {
+    for (let round = 0; round < (allRepetitions ? 20 : 3); round += 1) {
       const link = readlinkSync(join(m1.root, "etc/etcd/pki"));
       assert.equal(await m1.install(trees, 1, own), true);
       assert.notEqual(readlinkSync(join(m1.root, "etc/etcd/pki")), link);

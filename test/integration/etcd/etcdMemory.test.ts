@@ -15,6 +15,7 @@ import { buildMemoryEnvironment } from "../../../scripts/agent/adapters/machine/
 import { until } from "../../support/poll.ts";
 import { config } from "../../unit/agent/config.ts";
 import { allMinors } from "../../support/etcd/etcdPrograms.ts";
+import { beforeRelease } from "../../support/repetitions.ts";
 
 const machineMiB = 640;
 const budgetMiB = 256;
@@ -22,10 +23,10 @@ const budgetMiB = 256;
 const largeValue = Buffer.alloc(1_500_000, 1);
 
 for (const version of ["3.5.36", "3.6.17", defaultLabEtcdVersion] as const) {
-  const skip = version !== defaultLabEtcdVersion && !allMinors && "in make test-etcd";
+  const isTested = version === defaultLabEtcdVersion || allMinors;
   test(
     `etcd ${version} stays within its memory under a log that is larger`,
-    { skip },
+    isTested ? beforeRelease : { skip: "in make test-etcd" },
     async (t) => {
       const programs = getEtcdBinFolder(await ensureEtcdBuilt(version, () => undefined), version);
       const cwd = mkdtempSync(join(tmpdir(), "etcd-memory-"));

@@ -14,6 +14,7 @@ import { etcdGoModules, type EtcdVersion } from "../../../lab/toolchain/artifact
 import { ensureEtcdPrograms } from "../../support/etcd/etcdPrograms.ts";
 import { anyStep, Sequence, type Step } from "../../support/etcd/etcdSequence.ts";
 import { RealEtcds } from "../../support/etcd/realEtcds.ts";
+import { beforeRelease } from "../../support/repetitions.ts";
 
 const sequences = Number(process.env["SEQUENCES"] ?? 12);
 const seed = Number(process.env["SEED"] || 1);
@@ -77,19 +78,23 @@ class Runs {
   }
 }
 
-describe("the model's etcd behaves like a real one", { concurrency: true }, () => {
-  for (const version of Object.keys(etcdGoModules) as EtcdVersion[]) {
-    it(`etcd ${version}`, async (t) => {
-      const programs = await ensureEtcdPrograms(version);
-      if (programs === undefined) {
-        t.skip("in make test-etcd");
-        return;
-      }
-      const runs = new Runs(version, programs);
-      const tracks = Array.from({ length: abreast }, (_, number) => runs.track(number));
-      await Promise.all(tracks);
-      const { sequences: done, steps } = runs.count;
-      t.diagnostic(`${done} sequences of ${steps} steps from seed ${seed} on`);
-    });
-  }
-});
+describe(
+  "the model's etcd behaves like a real one",
+  { ...beforeRelease, concurrency: true },
+  () => {
+    for (const version of Object.keys(etcdGoModules) as EtcdVersion[]) {
+      it(`etcd ${version}`, async (t) => {
+        const programs = await ensureEtcdPrograms(version);
+        if (programs === undefined) {
+          t.skip("in make test-etcd");
+          return;
+        }
+        const runs = new Runs(version, programs);
+        const tracks = Array.from({ length: abreast }, (_, number) => runs.track(number));
+        await Promise.all(tracks);
+        const { sequences: done, steps } = runs.count;
+        t.diagnostic(`${done} sequences of ${steps} steps from seed ${seed} on`);
+      });
+    }
+  },
+);

@@ -14,6 +14,7 @@ import { EtcdProcesses } from "../../../support/etcd/etcdProcesses.ts";
 import { ensureDefaultEtcd } from "../../../support/etcd/etcdPrograms.ts";
 import { FakeS3 } from "../../../support/agent/fakeS3.ts";
 import { generateLongLog, putBackup } from "../../../support/agent/archiveSupport.ts";
+import { beforeRelease } from "../../../support/repetitions.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "etcd-journal-memory-"));
 const mebibyte = 2 ** 20;
@@ -40,7 +41,9 @@ function used(): number {
   return 1024 * Math.max(0, ...sizes);
 }
 
-it("a log is applied in portions", { timeout: scaleDeadline(280_000) }, async (t) => {
+const options = { ...beforeRelease, timeout: scaleDeadline(280_000) };
+
+it("a log is applied in portions", options, async (t) => {
   const etcdFolder = await ensureDefaultEtcd();
   const etcd = new EtcdProcesses(folder, etcdFolder);
   const s3 = new FakeS3();

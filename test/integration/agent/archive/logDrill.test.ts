@@ -18,6 +18,7 @@ import { buildLeaderReportKey } from "../../../../scripts/agent/cluster/leaderRe
 import { generateLongLog } from "../../../support/agent/archiveSupport.ts";
 import { UpkeepCluster } from "../../../support/agent/upkeepCluster.ts";
 import { scaleDeadline } from "../../../support/deadline.ts";
+import { beforeRelease } from "../../../support/repetitions.ts";
 
 const cluster = new UpkeepCluster(1, 2 ** 28, {
   journalSeconds: 1,
@@ -96,7 +97,7 @@ describe("the log after a backup", { timeout: scaleDeadline(300_000) }, () => {
     assert.ok(!ok);
   });
 
-  it("fails the drill if an object is damaged, which is named", async () => {
+  it("fails the drill if an object is damaged, which is named", beforeRelease, async () => {
     const key = putLog("value".length);
     cloud.put(key, "torn");
     const { ok, said } = await drill();
@@ -154,7 +155,7 @@ describe("the log after a backup", { timeout: scaleDeadline(300_000) }, () => {
       putLog(valueBytes, writes);
     });
 
-    it("is still compared with the live member", async () => {
+    it("is still compared with the live member", beforeRelease, async () => {
       const { ok, said } = await drill();
       assert.match(said, /the log after it was restored up to revision 24, and matches the live/);
       assert.ok(ok);

@@ -19,6 +19,7 @@ import {
 import { bytes, prefixRange, startArchivedCluster } from "../../../support/etcd/archivedCluster.ts";
 import { forEachMinor } from "../../../support/etcd/etcdPrograms.ts";
 import { until } from "../../../support/poll.ts";
+import { beforeRelease } from "../../../support/repetitions.ts";
 
 const seed = Number(process.env["SEED"] || 1);
 
@@ -199,7 +200,7 @@ await forEachMinor((version) => {
     );
   });
 
-  it("replays only if a revision of the period is compacted", async () => {
+  it("replays only if a revision of the period is compacted", beforeRelease, async () => {
     const { since, revision } = await markTime();
     await runRound();
     const request = { ...everything, since };
@@ -219,7 +220,7 @@ await forEachMinor((version) => {
     assert.deepEqual([afterwards.answer.changes, afterwards.lines], [answer.changes, []]);
   });
 
-  it("replays only the part of a period that lies before a restore", async () => {
+  it("replays only the part of a period that lies before a restore", beforeRelease, async () => {
     const { since } = await markTime();
     await runRound();
     await cluster.restore();
@@ -243,16 +244,25 @@ await forEachMinor((version) => {
     return mark;
   };
 
-  it("misses nothing if the lost entries before a backup changed nothing", async () => {
-    await cluster.backUp();
-    await cluster.put("/kept", "");
-    const { since } = await loseLogOf(() => cluster.client.kv.deleteRange({ key: bytes("/none") }));
-    await cluster.backUp();
-    await runRound();
-    assert.deepEqual((await reader.read({ ...everything, since }, reader.live)).answer.missing, []);
-  });
+  it(
+    "misses nothing if the lost entries before a backup changed nothing",
+    beforeRelease,
+    async () => {
+      await cluster.backUp();
+      await cluster.put("/kept", "");
+      const { since } = await loseLogOf(() =>
+        cluster.client.kv.deleteRange({ key: bytes("/none") }),
+      );
+      await cluster.backUp();
+      await runRound();
+      assert.deepEqual(
+        (await reader.read({ ...everything, since }, reader.live)).answer.missing,
+        [],
+      );
+    },
+  );
 
-  it("reads no log that breaks off before the period", async () => {
+  it("reads no log that breaks off before the period", beforeRelease, async () => {
     await cluster.backUp();
     await cluster.put("/early", "");
     await loseLogOf(runRound);

@@ -23,6 +23,7 @@ import { EtcdProcesses } from "../../../support/etcd/etcdProcesses.ts";
 import { FakeS3 } from "../../../support/agent/fakeS3.ts";
 import { encodeOnePut, putBackup } from "../../../support/agent/archiveSupport.ts";
 import { ensureDefaultEtcd } from "../../../support/etcd/etcdPrograms.ts";
+import { beforeRelease } from "../../../support/repetitions.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "etcd-long-history-"));
 const cluster = { generation: 1, roster: allocateRoster("m1") };
@@ -121,65 +122,77 @@ async function asked<Question, Answer>(
 const now = start + hour + 60;
 const lastDays = (days: number): [number, number] => [now - days * day + 1, now];
 
-it("the history of the last hour is the same after a month as after a day, for as many requests", async (t) => {
-  const question = { since: timeOf(now - hour), prefix: "key-7", values: false };
-  const young = await asked(lastDays(1), listKeyChanges, question);
-  const old = await asked(lastDays(30), listKeyChanges, question);
-  t.diagnostic(`requests: ${young.requests} after a day, ${old.requests} after a month`);
-  const changes = Array.from({ length: hour + 1 }, (_, place) => now - hour + place)
-    .filter((index) => `key-${index % 1000}`.startsWith("key-7"))
-    .map((index) => ({
-      revision: 2 + index - start,
-      at: timeOf(index),
-      // These objects do not say when their entries began, so only the backup bounds that.
-      earliestAt: timeOf(start),
-      kind: "put",
-      key: `key-${index % 1000}`,
-    }));
-  assert.deepEqual(young.answer, { changes, omitted: 0, missing: [], until: timeOf(now) });
-  assert.deepEqual(old, young);
-});
+it(
+  "the history of the last hour is the same after a month as after a day, for as many requests",
+  beforeRelease,
+  async (t) => {
+    const question = { since: timeOf(now - hour), prefix: "key-7", values: false };
+    const young = await asked(lastDays(1), listKeyChanges, question);
+    const old = await asked(lastDays(30), listKeyChanges, question);
+    t.diagnostic(`requests: ${young.requests} after a day, ${old.requests} after a month`);
+    const changes = Array.from({ length: hour + 1 }, (_, place) => now - hour + place)
+      .filter((index) => `key-${index % 1000}`.startsWith("key-7"))
+      .map((index) => ({
+        revision: 2 + index - start,
+        at: timeOf(index),
+        // These objects do not say when their entries began, so only the backup bounds that.
+        earliestAt: timeOf(start),
+        kind: "put",
+        key: `key-${index % 1000}`,
+      }));
+    assert.deepEqual(young.answer, { changes, omitted: 0, missing: [], until: timeOf(now) });
+    assert.deepEqual(old, young);
+  },
+);
 
-it("so is a moment five minutes ago, with an exact count of what is lost", async (t) => {
-  const days = (count: number): [number, number] => [start + 600 - count * day + 1, start + 600];
-  const question = { at: timeOf(start + 300) };
-  const young = await asked(days(1), findRestorePoint, question);
-  const old = await asked(days(30), findRestorePoint, question);
-  t.diagnostic(`requests: ${young.requests} after a day, ${old.requests} after a month`);
-  assert.deepEqual(young.answer.lost, {
-    revisions: 300,
-    keys: 300,
-    since: timeOf(start + 301),
-    generations: 0,
-    isMore: false,
-    entries: 300,
-  });
-  assert.deepEqual(old, young);
-});
+it(
+  "so is a moment five minutes ago, with an exact count of what is lost",
+  beforeRelease,
+  async (t) => {
+    const days = (count: number): [number, number] => [start + 600 - count * day + 1, start + 600];
+    const question = { at: timeOf(start + 300) };
+    const young = await asked(days(1), findRestorePoint, question);
+    const old = await asked(days(30), findRestorePoint, question);
+    t.diagnostic(`requests: ${young.requests} after a day, ${old.requests} after a month`);
+    assert.deepEqual(young.answer.lost, {
+      revisions: 300,
+      keys: 300,
+      since: timeOf(start + 301),
+      generations: 0,
+      isMore: false,
+      entries: 300,
+    });
+    assert.deepEqual(old, young);
+  },
+);
 
 for (const question of [{ at: timeOf(start + 60) }, { beforeRevision: 63 }]) {
-  it(`a moment a month ago needs no more log than one a day ago: ${Object.keys(question).join()}`, async (t) => {
-    const young = await asked([start + 1, start + day + 100], findRestorePoint, question);
-    const old = await asked([start + 1, start + 30 * day + 100], findRestorePoint, question);
-    t.diagnostic(`requests: ${young.requests} for a day, ${old.requests} for a month`);
-    assert.deepEqual([old.answer.upTo, old.answer.revision], [start + 60, 62]);
-    assert.deepEqual(old.answer, {
-      ...young.answer,
-      lost: {
-        revisions: 30 * day - 60,
-        keys: "at" in question ? 600 : 617,
-        since: timeOf(start + 61),
-        generations: 0,
-        isMore: true,
-        entries: 30 * day + 40,
-      },
-    });
-    assert.equal(old.requests, young.requests);
-    // The log that is read counts in the check for room, and no other.
-    const read = "at" in question ? 660 : 677;
-    const sizes = Array.from({ length: read }, (_, n) => encodeOnePut(2, start + 1 + n).length);
-    assert.deepEqual(old.roomFor, [sizes.reduce((sum, bytes) => sum + bytes)]);
-  });
+  it(
+    `a moment a month ago needs no more log than one a day ago: ${Object.keys(question).join()}`,
+    beforeRelease,
+    async (t) => {
+      const young = await asked([start + 1, start + day + 100], findRestorePoint, question);
+      const old = await asked([start + 1, start + 30 * day + 100], findRestorePoint, question);
+      t.diagnostic(`requests: ${young.requests} for a day, ${old.requests} for a month`);
+      assert.deepEqual([old.answer.upTo, old.answer.revision], [start + 60, 62]);
+      assert.deepEqual(old.answer, {
+        ...young.answer,
+        lost: {
+          revisions: 30 * day - 60,
+          keys: "at" in question ? 600 : 617,
+          since: timeOf(start + 61),
+          generations: 0,
+          isMore: true,
+          entries: 30 * day + 40,
+        },
+      });
+      assert.equal(old.requests, young.requests);
+      // The log that is read counts in the check for room, and no other.
+      const read = "at" in question ? 660 : 677;
+      const sizes = Array.from({ length: read }, (_, n) => encodeOnePut(2, start + 1 + n).length);
+      assert.deepEqual(old.roomFor, [sizes.reduce((sum, bytes) => sum + bytes)]);
+    },
+  );
 }
 
 it("a loss is not given as exact when the reading ends with a page of the listing", async () => {

@@ -1,7 +1,7 @@
 /**
  * Tests point-in-time restores with real etcds. The log archive has random requests, many without
  * effect, a change of leader, and an upgrade if the next minor is tested too. What is restored has
- * to equal what clients saw at that revision. MOMENTS (2) says how many revisions and times are
+ * to equal what clients saw at that revision. MOMENTS says how many revisions and times are
  * tried.
  */
 
@@ -44,9 +44,10 @@ import {
   queryStatus,
 } from "../../../support/agent/archiveSupport.ts";
 import { until } from "../../../support/poll.ts";
+import { allRepetitions, beforeRelease } from "../../../support/repetitions.ts";
 
 const seed = Number(process.env["SEED"] || 1);
-const moments = Number(process.env["MOMENTS"] ?? 2);
+const moments = Number(process.env["MOMENTS"] ?? (allRepetitions ? 2 : 1));
 const base = mkdtempSync(join(tmpdir(), "etcd-moment-"));
 after(() => {
   rmSync(base, { recursive: true, force: true });
@@ -243,7 +244,7 @@ await forEachMinor((version, programs) => {
     });
   }
 
-  it("reads the keys as they were before a revision", async () => {
+  it("reads the keys as they were before a revision", beforeRelease, async () => {
     const oldest = (backups[0]?.revision ?? 0) + 1;
     const full = [...seen].filter(([at, { keys }]) => at >= oldest && Object.keys(keys).length > 1);
     const [revision, { keys: expected }] = full[pick(full.length)] ?? assert.fail();
@@ -267,7 +268,7 @@ await forEachMinor((version, programs) => {
     assert.equal((await ask(newest)).keys.length, Object.keys(seen.get(newest)?.keys ?? {}).length);
   });
 
-  it("says to take a backup if the present generation has none", async () => {
+  it("says to take a backup if the present generation has none", beforeRelease, async () => {
     const request = { prefix: "", moment: { beforeRevision: 6e12 } };
     await assert.rejects(
       readPastKeys(bucket, { ...cluster, generation: 2 }, request, workshop),
@@ -286,7 +287,8 @@ await forEachMinor((version, programs) => {
     // The very end of an object, just before it, and any times.
     const any = Array.from({ length: moments }, () => from + pick(to - from));
     const early: number[] = [];
-    for (const at of [from, from - 1, overtaken.committedAt, ...any]) {
+    const edges = [from - 1, overtaken.committedAt];
+    for (const at of allRepetitions ? [from, ...edges, ...any] : edges) {
       const moment = await findRestorePoint(bucket, cluster, { at }, workshop);
       const next = pieces.filter(
         (each) => each.first <= moment.upTo + 1 && each.rank.index > moment.upTo,
@@ -345,26 +347,34 @@ await forEachMinor((version, programs) => {
   const revisionsFrom = (first: number): number[] =>
     Array.from({ length: Math.max(...seen.keys()) - first + 1 }, (_, place) => first + place);
 
-  it("lists every revision once, also past a damaged backup, and misses nothing before the first write", async (t) => {
-    const [first, second] = backups;
-    assert.ok(first !== undefined && second !== undefined);
-    const bytes = s3.objects.get(second.key) ?? Buffer.of();
-    t.after(() => s3.objects.set(second.key, bytes));
-    s3.objects.set(second.key, Buffer.from("damaged"));
-    assert.deepEqual(await listed(0), { revisions: revisionsFrom(2), missing: [] });
-  });
+  it(
+    "lists every revision once, also past a damaged backup, and misses nothing before the first write",
+    beforeRelease,
+    async (t) => {
+      const [first, second] = backups;
+      assert.ok(first !== undefined && second !== undefined);
+      const bytes = s3.objects.get(second.key) ?? Buffer.of();
+      t.after(() => s3.objects.set(second.key, bytes));
+      s3.objects.set(second.key, Buffer.from("damaged"));
+      assert.deepEqual(await listed(0), { revisions: revisionsFrom(2), missing: [] });
+    },
+  );
 
-  it("says that it knows nothing before the oldest backup, if that has keys", async (t) => {
-    const [first, second] = backups;
-    assert.ok(first !== undefined && second !== undefined);
-    const bytes = s3.objects.get(first.key) ?? Buffer.of();
-    t.after(() => s3.objects.set(first.key, bytes));
-    s3.objects.delete(first.key);
-    assert.deepEqual(await listed(0), {
-      revisions: revisionsFrom(second.revision + 1),
-      missing: [{ from: 0, to: second.takenAt + 1000 }],
-    });
-  });
+  it(
+    "says that it knows nothing before the oldest backup, if that has keys",
+    beforeRelease,
+    async (t) => {
+      const [first, second] = backups;
+      assert.ok(first !== undefined && second !== undefined);
+      const bytes = s3.objects.get(first.key) ?? Buffer.of();
+      t.after(() => s3.objects.set(first.key, bytes));
+      s3.objects.delete(first.key);
+      assert.deepEqual(await listed(0), {
+        revisions: revisionsFrom(second.revision + 1),
+        missing: [{ from: 0, to: second.takenAt + 1000 }],
+      });
+    },
+  );
 
   it("names the period whose log has expired, and refuses a revision in it", async (t) => {
     const [first, second] = backups;

@@ -16,6 +16,7 @@ import { findRestorePoint } from "../../../../scripts/agent/history/restorePoint
 import { createPeriodReader } from "../../../support/agent/periodReader.ts";
 import { bytes, prefixRange, startArchivedCluster } from "../../../support/etcd/archivedCluster.ts";
 import { forEachMinor } from "../../../support/etcd/etcdPrograms.ts";
+import { allRepetitions, beforeRelease } from "../../../support/repetitions.ts";
 
 await forEachMinor((version) => {
   let cluster: Awaited<ReturnType<typeof startArchivedCluster>>;
@@ -70,16 +71,17 @@ await forEachMinor((version) => {
   };
 
   it("gives a replay's answer without a replay", async () => {
-    for (const moment of [{ beforeRevision: first }, { beforeRevision: last }, { at: Date.now() }])
+    const byRevision = allRepetitions ? [{ beforeRevision: first }, { beforeRevision: last }] : [];
+    for (const moment of [...byRevision, { at: Date.now() }])
       await assertAsReplayed(moment, live, 0);
   });
 
-  for (const [title, from, to] of [
-    ["another value", "FIRST", "FIRSU"],
-    ["another key in a range's deletion", "/a/gone/1", "/a/gone/2"],
-    ["another key in a revocation", "/a/lock", "/a/kept"],
+  for (const [title, from, to, options] of [
+    ["another value", "FIRST", "FIRSU", {}],
+    ["another key in a range's deletion", "/a/gone/1", "/a/gone/2", beforeRelease],
+    ["another key in a revocation", "/a/lock", "/a/kept", beforeRelease],
   ] as const) {
-    it(`replays if etcd has ${title}`, async () => {
+    it(`replays if etcd has ${title}`, options, async () => {
       const save: LiveRevisions["save"] = async (range, file) => {
         const end = await live.save(range, file);
         writeFileSync(file, readFileSync(file, "latin1").replace(from, to), "latin1");
