@@ -18,7 +18,7 @@ await Promise.all([
   ...(Object.keys(etcdGoModules) as EtcdVersion[]).map((version) =>
     ensureEtcdBuilt(version, logToStderr),
   ),
-  ensureHistoryChecker(logToStderr),
+  process.env["ALL_REPETITIONS"] === "1" && ensureHistoryChecker(logToStderr),
   ensureMotoInstalled(logToStderr),
   ...oldNpmVersions.map((version) => ensureNpmInstalled(version, logToStderr)),
   ensurePromtoolInstalled(logToStderr),

@@ -64,14 +64,18 @@ export const slowLabTests = [
     "daemon",
     "faultCluster",
     "preflight",
+    "front/alarms",
+    "front/apiModels",
     "front/authentication",
     "front/autoScaling",
     "front/awsRules",
+    "front/copies",
     "front/denials",
     "front/instanceRoles",
     "front/metadataService",
     "front/objectErrors",
     "front/objects",
+    "front/organisation",
     "front/outages",
     "front/refusals",
   ].map((name) => `test/integration/lab/${name}.test.ts`),
@@ -356,16 +360,21 @@ const moreScenariosStep: TestStep = {
 
 function buildRepetitionSteps(): TestStep[] {
   const search = ["grep", "--untracked", "-l", "support/repetitions.ts", "test/integration"];
-  const files = execaSync("git", search, { cwd: repositoryRoot }).stdout.split("\n");
+  const marked = execaSync("git", search, { cwd: repositoryRoot }).stdout.split("\n");
   const labFiles = slowLabTests.filter((file) => file.startsWith("test/integration/"));
-  // With all their cases, some files outlast the deadline of `make test`.
-  const step = buildIntegrationStep("repetitions", [...files, ...labFiles], cores, []);
-  return [
+  const files = [...new Set([...marked, ...labFiles])].filter(
+    (file) => !packageBuildTests.includes(file),
+  );
+  const steps = [
     toolchainStep,
-    // Without root this must fail, because a release would count skipped tests as passed.
-    { ...step, skip: false, env: everyRepetition },
-    { ...buildHostLabStep(() => true), env: everyRepetition },
+    // These build the package again, so no other test may run beside them.
+    buildNodeTestStep("package", packageBuildTests, ownNetwork),
+    // With all their cases, some files outlast the deadline of `make test`.
+    buildIntegrationStep("repetitions", files, cores, []),
+    buildHostLabStep(() => true),
   ];
+  // Without root this must fail, because a release would count skipped tests as passed.
+  return steps.map((step) => ({ ...step, skip: false, env: everyRepetition }));
 }
 
 /** The suites whose runner in test/suites.tsv is `special`: they need more than a list of files. */
