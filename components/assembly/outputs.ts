@@ -3,7 +3,6 @@
 import * as pulumi from "@pulumi/pulumi";
 
 import { tcpPorts } from "../contract/names/ports.ts";
-import { joinKeepingKnown } from "../engine/knownValues.ts";
 import { formatPrometheusRules } from "../plan/monitoring/prometheusRules.ts";
 import {
   type GatewayConnection,
@@ -69,13 +68,11 @@ export function collectClusterOutputs(
     clientKey: client.privateKeyPem,
     connection: buildEtcdConnection(endpoints, client),
     clientConnections: pulumi.secret(
-      joinKeepingKnown(
-        Object.fromEntries(
-          Object.entries(options.clientCertificates).map(([name, how]) => [
-            name,
-            buildEtcdConnection(endpoints, authority.issueConsumer(name, how)),
-          ]),
-        ),
+      Object.fromEntries(
+        Object.entries(options.clientCertificates).map(([name, how]) => [
+          name,
+          buildEtcdConnection(endpoints, authority.issueConsumer(name, how)),
+        ]),
       ),
     ),
     gatewayConnections: Object.fromEntries(gatewayConnections),

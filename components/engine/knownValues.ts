@@ -33,17 +33,3 @@ export function applyEvenIfUnknown<Value, Result>(
     true,
   );
 }
-
-/**
- * Joins outputs into one. While some are unknown, a property of the result is still known if its
- * own output is, so that a preview shows no change in what uses only that property.
- */
-export function joinKeepingKnown<Value>(
-  outputs: Readonly<Record<string, pulumi.Output<Value>>>,
-): pulumi.Output<Record<string, Value>> {
-  const entries = Object.entries(outputs).map(([name, output]) => [
-    name,
-    applyEvenIfUnknown(output, (known) => known ?? (pulumi.unknown as Value)),
-  ]);
-  return pulumi.output(Object.fromEntries(entries)) as pulumi.Output<Record<string, Value>>;
-}
